@@ -44,7 +44,7 @@ async def resume(activity=None, *choices, row=None, **answers):
         ("o", [], {"row": "api"}, "open here already"),
         ("o", [], {}, ""),
         (None, [], {"FindAlternativeResumeFolders": REMOVED}, ""),
-        (None, [], {"FindAlternativeResumeFolders": commands.AlternativeResumeFolders(fault="lost")}, "lost"),
+        (None, [], {"FindAlternativeResumeFolders": commands.AlternativeResumeFolders(error="lost")}, "lost"),
         (None, [], {"ListFolders": commands.FolderSuggestions()}, "not there"),
     ],
     ids=["open elsewhere", "open here", "folder in use", "worktree removed", "fault", "no folder"],

@@ -146,7 +146,7 @@ async def test_hand_over_is_refused_if_the_journal_is_unreadable(engine, rows):
     service = engine.core.get(successors.HandOverService)
     os.makedirs(f"{paths.tui_state_folder(os.environ)}/hand-overs.json")
     service._journal = HandOverJournal(engine.core)
-    assert "hand-overs.json" in (await engine.run_command(PlanHandOver("api"))).fault
+    assert "hand-overs.json" in (await engine.run_command(PlanHandOver("api"))).error
     assert "hand-overs.json" in (await engine.run_command(REQUEST)).message
     assert rows.actions == []
 

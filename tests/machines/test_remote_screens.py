@@ -68,7 +68,7 @@ async def test_engine_opens_and_creates_only_what_belongs_to_a_conversation(atla
         page = await client.run_command(ReadConversationPage("claude", f"{atlas.project}/notes.jsonl", "x"))
         outcome = await client.run_command(CreateFolderForResume(f"{atlas.project}/new"))
     assert (page.entries, outcome.succeeded, (atlas.project / "new").exists()) == ((), False, False)
-    assert "not a listed agent's conversation" in page.fault
+    assert "not a listed agent's conversation" in page.error
 
 
 @pytest.mark.as_user

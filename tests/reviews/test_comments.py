@@ -79,7 +79,7 @@ async def test_comment_follows_its_line_unless_it_was_sent_or_deleted(review, ca
         if case == "deleted meanwhile":
             review.comments.by_id.clear()
         lines = ("import os", "vat = 20")[command.blob == "old" :]
-        return FileLinesResult(fault="no such blob") if case == "unreadable" else FileLinesResult(lines)
+        return FileLinesResult(error="no such blob") if case == "unreadable" else FileLinesResult(lines)
 
     review.scene.answers[ReadFileLinesForDiff] = read
     review.comments.merge_stored([OWN._replace(sent="prompt:p1" * (case == "sent"))])

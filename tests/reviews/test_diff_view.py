@@ -38,8 +38,8 @@ pytestmark = pytest.mark.guard
 async def test_old_diff_is_not_shown_as_current_when_git_fails(review):
     loader = DiffLoader(review.scene, FOLDER)
     current = await loader.load_diff()
-    review.scene.answers[ReadDiff] = DiffResult(current.status, fault="bad object")
-    review.scene.answers[ReadFileLinesForDiff] = FileLinesResult(fault="bad object")
+    review.scene.answers[ReadDiff] = DiffResult(current.status, error="bad object")
+    review.scene.answers[ReadFileLinesForDiff] = FileLinesResult(error="bad object")
     assert "bad object" in (await loader.load_diff(current=current)).diff.note
     with pytest.raises(UnreadableError):
         await loader.load_file_lines("new", 0, 0)
@@ -114,7 +114,7 @@ async def test_diff_counts_as_seen_when_the_user_reloads_it_unchanged(review):
 
 
 async def test_reload_finds_stored_comments_that_could_not_be_read_at_first(review):
-    review.scene.answers[ReadDiff] = DiffResult(fault="no answer")
+    review.scene.answers[ReadDiff] = DiffResult(error="no answer")
     screen = await Screen(review).open()
     review.scene.answers[LoadReview] = SavedCodeReview((OWN,))
     screen.diffs.action_reload()
@@ -124,7 +124,7 @@ async def test_reload_finds_stored_comments_that_could_not_be_read_at_first(revi
 async def test_shown_diff_and_its_tab_stay_if_it_cannot_be_read_again(review):
     screen = await Screen(review).open()
     for _ in range(2):
-        assert await screen.change_files("second", DiffResult(fault="no answer")) == "tax"
+        assert await screen.change_files("second", DiffResult(error="no answer")) == "tax"
     assert len(review.scene.commands_of_type(ReadDiff)) == 2
     screen.diffs.action_next_view()
     assert (await screen.wait(), screen.loader.range) == ("tax", DiffRange.SINCE_SEEN)
@@ -133,8 +133,8 @@ async def test_shown_diff_and_its_tab_stay_if_it_cannot_be_read_again(review):
 
 async def test_review_that_can_read_nothing_says_so_and_marks_nothing_as_seen(review):
     review.scene.answers |= {
-        ReadDiff: DiffResult(GitStatus(), fault="no answer"),
-        LoadReview: SavedCodeReview(fault="x"),
+        ReadDiff: DiffResult(GitStatus(), error="no answer"),
+        LoadReview: SavedCodeReview(error="x"),
     }
     screen = await Screen(review).open()
     assert ("could not be read" in screen.diffs.shown.diff.note, screen.seen) == (True, [])

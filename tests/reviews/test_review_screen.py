@@ -326,7 +326,7 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         assert not view.selected_code_rows(), "a range lies in one file"
         view.range_from = None
         view.rows["tax.py"][0] = diff.DiffLine(diff.FOLD, "", 1, 1, 1)
-        scene.answers[ReadFileLinesForDiff] = FileLinesResult(fault="no answer")
+        scene.answers[ReadFileLinesForDiff] = FileLinesResult(error="no answer")
         assert (await review.act("fold")).startswith("Those lines could not be read")
 
         assert await review.act("untested") == "No change is known to be untested"
@@ -347,7 +347,7 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         review.state.machine = "atlas"
         assert "is on atlas" in screen.explain_why_action_unavailable("open_editor")
         review.state.machine = ""
-        scene.answers[ReadDiff] = DiffResult(newer, fault="bad object")
+        scene.answers[ReadDiff] = DiffResult(newer, error="bad object")
         await review.act("reload")
         assert "have not been read" in await review.act("accept_task")
         assert await review.act("comment") == "There are no changes here"

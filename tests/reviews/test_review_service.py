@@ -61,7 +61,7 @@ async def test_diff_is_left_out_only_if_the_dashboard_has_this_version(core, fol
         result = await reviews.ReviewService(core).read_diff(ReadDiff(folder, known_version=version))
         assert ("the diff" in repr(result)) is is_sent
     monkeypatch.setattr(ReviewDiffReader, "build_diff", raise_disk_error)
-    assert "disk error" in (await reviews.ReviewService(core).read_diff(ReadDiff(folder))).fault
+    assert "disk error" in (await reviews.ReviewService(core).read_diff(ReadDiff(folder))).error
 
 
 async def test_project_answer_is_tried_only_when_saved_and_new(core, folder, monkeypatch):

@@ -238,7 +238,7 @@ async def test_comments_stay_if_their_draft_cannot_be_saved(comm_home, repo):
     git(repo, "worktree", "remove", store.folder)
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": HOST}) as engine:
         engine.core.get(open_window_store).save_draft = lambda _: "No space left on device"
-        assert "No space left" in (await engine.run_command(LoadReview(store.folder))).fault
+        assert "No space left" in (await engine.run_command(LoadReview(store.folder))).error
     assert len(store.load_comments().comments) == 2
 
 
@@ -249,8 +249,8 @@ async def test_commands_explain_bad_input_and_their_results_survive_json(comm_ho
         assert json_values.decode_value(type(result), json_values.encode_value(result)) == result
         blob = result.diff.files[0].file.blobs[1]
         assert (await engine.run_command(ReadFileLinesForDiff(str(repo), blob))).lines == ("\udcfc",)
-        assert "not the id" in (await engine.run_command(ReadFileLinesForDiff(str(repo), "--batch"))).fault
-        assert (await engine.run_command(ReadDiff("relative"))).fault == "folder is gone"
+        assert "not the id" in (await engine.run_command(ReadFileLinesForDiff(str(repo), "--batch"))).error
+        assert (await engine.run_command(ReadDiff("relative"))).error == "folder is gone"
         outcome = await engine.run_command(SaveReviewComment(str(repo), ReviewComment("../x", text="x")))
         assert (outcome.succeeded, outcome.message) == (False, "a comment's id must be a number")
     assert not list(Path(paths.tui_state_folder(os.environ)).glob("reviews/**/*.json"))

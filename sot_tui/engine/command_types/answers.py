@@ -50,7 +50,7 @@ class TerminalDialogContent(ResultWithErrorField):
     """The dialog's text, without its border; empty if no dialog was recognised."""
     keys: tuple[str, ...] = ()
     """The number keys of its options."""
-    fault: str = ""
+    error: str = ""
     """Why no dialog was recognised; empty if one was."""
     labels: tuple[str, ...] = ()
     """The label of each key, for dialogs that do not number their options."""

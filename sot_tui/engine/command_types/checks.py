@@ -15,7 +15,7 @@ class CheckOutput(ResultWithErrorField):
     lines: tuple[str, ...] = ()
     fix_prompt: str = ""
     """A prompt that asks the agent to fix the failure. Empty if the agent is not to blame."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

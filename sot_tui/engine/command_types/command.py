@@ -157,12 +157,13 @@ class CommandOutcome(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
+@json_keys(error="fault")
 class ResultWithErrorField(CommandResult):
-    """A result that carries its error message in the field `fault`."""
+    """A result that carries its error message in the field `error`."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(fault=reason)  # type: ignore[call-arg]  # each subclass declares the field
+        return cls(error=reason)  # type: ignore[call-arg]  # each subclass declares the field
 
 
 class CommandOriginChannel(Enum):

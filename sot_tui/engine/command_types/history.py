@@ -27,7 +27,7 @@ class ConversationPage(ResultWithErrorField):
     was_replaced: bool = False
     """The log was truncated or replaced, so earlier positions mean nothing."""
     is_missing: bool = False
-    fault: str = ""
+    error: str = ""
 
 
 @frozen
@@ -77,7 +77,7 @@ class ConversationSearchResults(ResultWithErrorField):
     hidden_headless: int = 0
     warning: str = ""
     """Which logs could not be read in full."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen
@@ -164,7 +164,7 @@ class FinishedTasksThisWeek(ResultWithErrorField):
     """How many tasks are beyond `FINISHED_TASKS_LIMIT`."""
     warning: str = ""
     """Which logs could not be read in full."""
-    fault: str = ""
+    error: str = ""
     past_tasks: tuple[PastTask, ...] = ()
 
 
@@ -185,7 +185,7 @@ class AlternativeResumeFolders(ResultWithErrorField):
     """If its folder was in a worktree that has been removed, that worktree's repository."""
     substitute: str = ""
     """A folder of its own, for use if agents may not be started in the original one."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

@@ -39,7 +39,7 @@ class UnblockResult(ResultWithErrorField):
 
     message: str = ""
     send_back: TaskToSendBack | None = None
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

@@ -51,7 +51,7 @@ class HandOverPlan(ResultWithErrorField):
     prompt: str = ""
     notes: str = ""
     """The path of the file that the prompt points to. It is written by `HandOverWork`."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

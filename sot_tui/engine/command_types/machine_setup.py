@@ -17,7 +17,7 @@ class HookSetupPreview(ResultWithErrorField):
     has_agents: bool = False
     """Whether any agent has settings on the machine."""
     notes: tuple[str, ...] = ()
-    fault: str = ""
+    error: str = ""
 
 
 @frozen
@@ -42,7 +42,7 @@ class PushSetupPreview(ResultWithErrorField):
     """The names of the agents that would also get hooks."""
     unavailable: str = ""
     """Why pushes are not set up this way here, such as an environment variable that overrides the address."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen
@@ -64,7 +64,7 @@ class ProjectQuestionResult(ResultWithErrorField):
     """A project's settings and proposals for the user to confirm, and the state of its check's first trial."""
 
     question: ProjectQuestion | None = None
-    fault: str = ""
+    error: str = ""
     is_on_trial: bool = False
     """Whether the project's check is being tried on the base right now. Afterwards, `trial` has the result."""
     trial: CommandOutcome | None = None

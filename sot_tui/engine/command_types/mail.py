@@ -96,6 +96,7 @@ BODY_CHARS = 100_000
 """The most characters of a message that a screen shows. An editor gets the full text."""
 
 
+@json_keys(error="fault")
 @frozen
 class MessagePage(CommandResult):
     """Some lines of one inbox, oldest first."""
@@ -110,7 +111,7 @@ class MessagePage(CommandResult):
     """Warnings for the reader, such as a cursor that was moved back or a lock error."""
     busy: bool = False
     """The inbox is being written: try again, nothing was skipped."""
-    fault: str = ""
+    error: str = ""
     """Why the inbox could not be read; empty on success."""
     waiting: tuple[int, ...] = ()
     """Line numbers of messages to the user that an earlier poll listed and that are still unopened, oldest first."""
@@ -131,7 +132,7 @@ class ReadInbox(Command[MessagePage], name="open_mail", access=READS):
     """Peek at the lines before this one, instead of the newest."""
 
     def build_failure(self, reason: str) -> MessagePage:
-        return MessagePage(self.handle, fault=reason)
+        return MessagePage(self.handle, error=reason)
 
 
 @frozen
@@ -142,7 +143,7 @@ class MessageBody(ResultWithErrorField):
     """At most `BODY_CHARS` characters."""
     chars: int = 0
     """The length of the whole text."""
-    fault: str = ""
+    error: str = ""
     """The error message; empty on success."""
 
 
@@ -292,7 +293,7 @@ class EditorTempFile(ResultWithErrorField):
     """The path of a private file in which the user can edit text with an external editor, or an error."""
 
     path: str = ""
-    fault: str = ""
+    error: str = ""
     """The error message; empty on success."""
 
 

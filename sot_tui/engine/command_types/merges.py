@@ -171,7 +171,7 @@ class MergePreviews(ResultWithErrorField):
     """The merge previews for several agents' branches, in the order in which the branches would be merged."""
 
     previews: tuple[MergePreview, ...] = ()
-    fault: str = ""
+    error: str = ""
 
 
 @frozen
@@ -230,7 +230,7 @@ class MergeOutputTail(ResultWithErrorField):
     lines: tuple[str, ...] = ()
     fix_prompt: str = ""
     """After a failure, a prompt that asks the agent to fix it. The engine never sends it by itself."""
-    fault: str = ""
+    error: str = ""
     ran_without_uncommitted_files: bool = False
     """The check or set-up failed, and the worktree had uncommitted files that it did not see."""
     is_project_at_fault: bool = False
@@ -269,14 +269,14 @@ class SendBackTasks(Command[CommandOutcome], name="send_back", if_refused="nothi
 
 @frozen
 class MergeUndoPreview(ResultWithErrorField):
-    """A description of what undoing the last merge would do. If it cannot be undone, `fault` holds the reason."""
+    """A description of what undoing the last merge would do. If it cannot be undone, `error` holds the reason."""
 
     title: str = ""
     facts: tuple[tuple[str, str], ...] = ()
     repository: str = ""
     commit: str = ""
     """The commit that the merge moved the target to."""
-    fault: str = ""
+    error: str = ""
     button: str = "Undo"
 
 
@@ -310,7 +310,7 @@ class DiscardPreview(ResultWithErrorField):
     """Why the worktree would stay."""
     ignored: tuple[str, ...] = ()
     """The ignored files that exist only there. They are not saved."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

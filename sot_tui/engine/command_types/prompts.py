@@ -138,7 +138,7 @@ class Completion:
 @frozen
 class Completions(ResultWithErrorField):
     items: tuple[Completion, ...] = ()
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

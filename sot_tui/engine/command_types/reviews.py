@@ -25,7 +25,7 @@ class SavedCodeReview(ResultWithErrorField):
     """The version of the files that the user last marked as reviewed."""
     viewed: tuple[str, ...] = ()
     """The fingerprints of the file changes that are marked as viewed."""
-    fault: str = ""
+    error: str = ""
     """Why some or all comments could not be read."""
 
 
@@ -45,7 +45,7 @@ class DiffResult(ResultWithErrorField):
     """The version on the new side of the diff. Pass it to `MarkChangesReviewed` once the user has read the diff."""
     diff: ReviewDiff | None = None
     """None after a failure, or if the caller has this version already."""
-    fault: str = ""
+    error: str = ""
 
 
 @frozen
@@ -67,7 +67,7 @@ class FileLinesResult(ResultWithErrorField):
     """Consecutive lines of a file. Invalid bytes are escaped as lone surrogates."""
 
     lines: tuple[str, ...] = ()
-    fault: str = ""
+    error: str = ""
 
 
 @frozen

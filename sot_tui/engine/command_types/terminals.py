@@ -142,12 +142,13 @@ class ResumeRow(
     size: tuple[int, int] | None = None
 
 
+@json_keys(error="fault")
 @frozen
 class ResumeCommandLine(CommandResult):
     """The command line that would restart a stopped agent, for display to the user."""
 
     text: str
-    fault: str = ""
+    error: str = ""
     """Why the command cannot be run; empty if it can."""
 
     @classmethod
@@ -172,7 +173,7 @@ class FolderSuggestions(ResultWithErrorField):
     """Folders without a running agent: this machine's projects, newest first, then the typed project's worktrees."""
     accounts: tuple[str, ...] = ()
     """The accounts that a row may use, `default` first."""
-    fault: str = ""
+    error: str = ""
     """Why the folders could not be listed; empty on success."""
     agents: tuple[tuple[str, str], ...] = ()
     """Key and name of each agent that is installed here or defined by the user."""
@@ -204,7 +205,7 @@ class BranchSuggestions(ResultWithErrorField):
     default: str = ""
     names: tuple[str, ...] = ()
     """Local branches, then remote ones as last fetched; each group newest first."""
-    fault: str = ""
+    error: str = ""
     """The error message; empty on success."""
 
 
@@ -232,7 +233,7 @@ class RemoteAgentScreen(ResultWithErrorField):
 
     lines: tuple[str, ...] = ()
     """Untrusted text."""
-    fault: str = ""
+    error: str = ""
     """The error message; empty on success."""
 
 

@@ -267,7 +267,7 @@ def read_conversation_page(request: ReadConversationPage) -> ConversationPage:
     except LogReplacedError:
         return ConversationPage(was_replaced=True)
     except OSError as error:
-        return ConversationPage(is_missing=isinstance(error, FileNotFoundError), fault=error.strerror or str(error))
+        return ConversationPage(is_missing=isinstance(error, FileNotFoundError), error=error.strerror or str(error))
 
 
 def _read_until_page_is_full(log: TranscriptReader, request: ReadConversationPage) -> ConversationPage:

@@ -380,7 +380,7 @@ class RemoteEngineClient:
             ran, result = asking.result()
         subject = f"{self.machine.name} is back. Your {command_log.describe_command(command.spec.name)}"
         if ran:
-            details = getattr(result, "message", "") or getattr(result, "fault", "")
+            details = getattr(result, "message", "") or getattr(result, "error", "")
             text = f"{subject} had arrived" + (f": {sanitize_line(details)}" if details else "")
         elif ran is None:
             text = f"{subject} may or may not have arrived, because its background service has restarted"

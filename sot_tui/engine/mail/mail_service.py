@@ -170,12 +170,12 @@ class MailService:
 
     def _read_inbox_without_marking_read(self, command: ReadInbox) -> MessagePage:
         if not names.is_file_safe_handle(command.handle):
-            return MessagePage(command.handle, fault=names.format_invalid_handle_error(command.handle))
+            return MessagePage(command.handle, error=names.format_invalid_handle_error(command.handle))
         peeked = inbox_pages.read_inbox_page_without_marking_read(
             self._home, command.handle, command.newest, command.before
         )
         if isinstance(peeked, inbox.InboxReadFailed):
-            return MessagePage(command.handle, fault=f"the inbox of @{command.handle} could not be read: {peeked.why}")
+            return MessagePage(command.handle, error=f"the inbox of @{command.handle} could not be read: {peeked.why}")
         messages = self._parse_messages(command.handle, peeked)
         return MessagePage(
             command.handle, messages, peeked.total, waiting=self._list_unopened_line_numbers(command.handle)
@@ -194,12 +194,12 @@ class MailService:
         handle = command.handle
         error = self._check_user_owns_inbox(handle)
         if error:
-            return MessagePage(handle, fault=error)
+            return MessagePage(handle, error=error)
         batch = inbox.read_unread_batch(self._home, handle)
         if isinstance(batch, inbox.InboxBusy):
             return MessagePage(handle, busy=True, notes=(batch.message,))
         if isinstance(batch, inbox.InboxReadFailed):
-            return MessagePage(handle, fault=f"your inbox could not be read: {batch.why}")
+            return MessagePage(handle, error=f"your inbox could not be read: {batch.why}")
         newest = batch.lines[max(0, len(batch.lines) - command.newest) :]
         first = batch.start + len(batch.lines) - len(newest) + 1
         fresh = [
@@ -266,17 +266,17 @@ class MailService:
         """Write the full message to a file for the user's editor."""
         text = self._read_full_text(message)
         if isinstance(text, MessageBody):
-            return EditorTempFile(fault=text.fault)
+            return EditorTempFile(error=text.error)
         return self._store.create_editor_file(format_for_editor(message, text).encode("utf-8", "replace"))
 
     def _read_full_text(self, message: InboxMessage) -> str | MessageBody:
         """Return a message's full text, or a `MessageBody` with the error if it cannot be read."""
         peeked = inbox_pages.read_inbox_page_without_marking_read(self._home, message.inbox, 1, message.line + 1)
         if isinstance(peeked, inbox.InboxReadFailed):
-            return MessageBody(fault=f"the inbox of @{message.inbox} could not be read: {peeked.why}")
+            return MessageBody(error=f"the inbox of @{message.inbox} could not be read: {peeked.why}")
         if not peeked.lines or cursor.compute_line_checksum(peeked.lines[0].line) != message.mark:
             return MessageBody(
-                fault=f"it is no longer there: the inbox of @{message.inbox} was cut back, or is another one"
+                error=f"it is no longer there: the inbox of @{message.inbox} was cut back, or is another one"
             )
         return extract_message_text(peeked.lines[0].line)
 

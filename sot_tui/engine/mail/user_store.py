@@ -291,7 +291,7 @@ class WindowStateStore:
             self._disk.mkdir(folder)
             self._disk.write_new_file(f"{folder}/{_EDITOR_FILE_NAME}", data)
         except OSError as error:
-            return EditorTempFile(fault=f"there is no file to open an editor with: {error.strerror}")
+            return EditorTempFile(error=f"there is no file to open an editor with: {error.strerror}")
         return EditorTempFile(f"{folder}/{_EDITOR_FILE_NAME}")
 
     def read_and_remove_editor_file(self, editor_file: EditorTempFile) -> MessageBody:
@@ -300,14 +300,14 @@ class WindowStateStore:
         editor_folder = os.path.normpath(f"{self.folder}/sheets")
         if path != editor_file.path or os.path.dirname(os.path.dirname(path)) != editor_folder:
             # The path may come from another process, and its folder is about to be removed.
-            return MessageBody(fault=f"this is no sheet of this engine: {editor_file.path}")
+            return MessageBody(error=f"this is no sheet of this engine: {editor_file.path}")
         try:
             data = self._read_first_bytes(editor_file.path, EDITOR_FILE_BYTES + 1)
         except OSError as error:
-            return MessageBody(fault=f"what the editor wrote could not be read ({error.strerror}): {editor_file.path}")
+            return MessageBody(error=f"what the editor wrote could not be read ({error.strerror}): {editor_file.path}")
         if len(data) > EDITOR_FILE_BYTES:
             return MessageBody(
-                fault=f"what the editor wrote is longer than {EDITOR_FILE_BYTES} bytes; it stays in {editor_file.path}"
+                error=f"what the editor wrote is longer than {EDITOR_FILE_BYTES} bytes; it stays in {editor_file.path}"
             )
         self._remove_folder(os.path.dirname(editor_file.path))
         text = data.decode("utf-8", "replace").replace("\r\n", "\n").removesuffix("\n")

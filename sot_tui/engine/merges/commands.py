@@ -224,7 +224,7 @@ async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> M
     plan = await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
     name_tasks = partial(context.get(MergeQueue).name_tasks_in, repository=plan.repository)
     facts = tuple((label, name_tasks(text)) for label, text in plan.facts)
-    plan = replace(plan, title=name_tasks(plan.title), facts=facts, fault=name_tasks(plan.fault))
+    plan = replace(plan, title=name_tasks(plan.title), facts=facts, error=name_tasks(plan.error))
     await context.get(MergedTaskTracker).update()
     count = len(undone_tasks.list_resumable_tasks(context.core.fleet, plan.commit))
     if not count:

@@ -85,7 +85,7 @@ class ReviewService:
         try:
             diff = await self._run_git(partial(reader.build_diff, snapshot, command.range, command.seen))
         except RefusedError as error:
-            return DiffResult(status, fault=error.message)
+            return DiffResult(status, error=error.message)
         return DiffResult(status, shown, diff)
 
     async def read_file_lines(self, command: ReadFileLinesForDiff) -> FileLinesResult:
@@ -121,7 +121,7 @@ class ReviewService:
             comments, damaged_paths = store.load_comments()
             first_damaged = damaged_paths[0] if damaged_paths else ""
             return SavedCodeReview(
-                comments, store.load_last_reviewed_version(), store.load_viewed_marks(), fault=first_damaged
+                comments, store.load_last_reviewed_version(), store.load_viewed_marks(), error=first_damaged
             )
 
         return await self._run_in_store_thread(load_stored_review)

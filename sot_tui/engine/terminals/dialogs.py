@@ -57,7 +57,7 @@ class TerminalDialogController:
         """Return the dialog on an agent's screen. With `enlarge`, make the terminal taller if the dialog is cut off."""
         dialog = await self.read_parsed_dialog(rows, key, enlarge=enlarge)
         if isinstance(dialog, str):
-            return TerminalDialogContent(fault=dialog)
+            return TerminalDialogContent(error=dialog)
         return TerminalDialogContent.from_parsed(dialog)
 
     async def read_parsed_dialog(self, rows: RowManager, key: str, *, enlarge: bool) -> ParsedDialog | str:

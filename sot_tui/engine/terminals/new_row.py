@@ -124,11 +124,11 @@ def list_branches(environ: Mapping[str, str], typed_folder: str) -> BranchSugges
     folder = expand_home(typed_folder.strip(), environ)
     refused = start_checks.check_folder_path_valid(folder)
     if refused:
-        return BranchSuggestions(fault=refused.message)
+        return BranchSuggestions(error=refused.message)
     try:
         return BranchSuggestions(*start_point.list_base_choices(folder))
     except SotError as error:
-        return BranchSuggestions(fault=error.message)
+        return BranchSuggestions(error=error.message)
 
 
 def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewTerminalSpec:
@@ -167,12 +167,12 @@ def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: st
         result, agents=launch.list_available_agents(custom_agents.load_agent_definitions(Disk(), environ), environ)
     )
     if not typed.startswith("/"):
-        return replace(result, fault="a folder is named by its whole path: it begins with / or ~" if typed else "")
+        return replace(result, error="a folder is named by its whole path: it begins with / or ~" if typed else "")
     parent, _, name_prefix = typed.rpartition("/")
     try:
         matches = sorted(_list_subfolders_with_prefix(parent or "/", name_prefix), key=str.lower)
     except OSError as error:
-        return replace(result, fault=f"{parent or '/'}: {error.strerror}")
+        return replace(result, error=f"{parent or '/'}: {error.strerror}")
     return replace(result, names=tuple(f"{parent}/{name}" for name in matches[:FOLDERS_LIMIT]))
 
 
@@ -198,7 +198,7 @@ def suggest_project_and_unused_worktrees(
     try:
         defaults = start_defaults.read_start_defaults(home, environ, project.root)
     except SotError as error:
-        return replace(result, fault=error.message)
+        return replace(result, error=error.message)
     result = replace(result, prefers_worktree=defaults.worktree and not split_worktree_path(project.root)[0])
     return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 

@@ -51,14 +51,14 @@ class RemoteScreenClient:
         """
         agent = fleet.agents.get(handle)
         if agent is None:
-            return RemoteAgentScreen(fault=f"@{handle} is not in the registry any more")
+            return RemoteAgentScreen(error=f"@{handle} is not in the registry any more")
         answer = await self._request_in_thread(fleet, agent, "pty.screen", {})
         if isinstance(answer, str):
-            return RemoteAgentScreen(fault=answer)
+            return RemoteAgentScreen(error=answer)
         lines = answer.payload.get("lines")
         if not isinstance(lines, list) or not all(isinstance(line, str) for line in lines):
             return RemoteAgentScreen(
-                fault=(
+                error=(
                     f"{_format_machine_name(agent)} sent something other than a screen: "
                     f"{sanitize_line(wire.format_payload_for_error(answer.payload))}"
                 )

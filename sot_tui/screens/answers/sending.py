@@ -38,8 +38,8 @@ async def fetch_question(
         ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
     )
     return (
-        CommandOutcome(succeeded=False, message=f"{line.caption}: {dialog.fault}")
-        if dialog.fault
+        CommandOutcome(succeeded=False, message=f"{line.caption}: {dialog.error}")
+        if dialog.error
         else question_from_dialog(dialog)
     )
 

@@ -77,7 +77,7 @@ class CheckDialog(Dialog[bool]):
     @work(group="check output", exit_on_error=False)
     async def _fetch_output(self, agent: str, check: WorkCheck | None) -> None:
         self._output = await self.window_state.client.run_command(ReadCheckOutput(agent))
-        self._output_of = None if self._output.fault else check
+        self._output_of = None if self._output.error else check
         self._show()
 
     def _show(self) -> None:
@@ -86,7 +86,7 @@ class CheckDialog(Dialog[bool]):
         line = self.window_state.find_agent_list_entry(self._key)
         check = self._check
         # The output of an earlier check is not shown as that of the current one.
-        output = self._output if check == self._output_of or self._output.fault else CheckOutput()
+        output = self._output if check == self._output_of or self._output.error else CheckOutput()
         # This dialog is about the check alone. The phase matters only because a rejected task has no landing ahead.
         task = line.task if line and is_rejected(line) else None
         state = describe_check(check, task)
@@ -174,4 +174,4 @@ def _describe_result(check: WorkCheck | None, task: TaskStatus | None, output: C
     if check.state is CheckState.AFTER_TURN:
         return "Its work is checked when it has finished a turn."
     notes = explain_check(check, task) if check.state is CheckState.PASSED else ""
-    return output.fault or ". ".join(filter(None, (notes, output.message)))
+    return output.error or ". ".join(filter(None, (notes, output.message)))

@@ -218,8 +218,8 @@ def _validate_and_extract_page(request: ReadConversationPage, reply: Conversatio
     """
     if reply.was_replaced:
         raise LogReplacedError
-    if reply.fault:
-        raise OSError(errno.ENOENT if reply.is_missing else errno.EIO, reply.fault)
+    if reply.error:
+        raise OSError(errno.ENOENT if reply.is_missing else errno.EIO, reply.error)
     start = reply.start if request.forward or reply.has_more else 0
     end = reply.end
     if request.position is not None and request.forward:

@@ -297,7 +297,7 @@ async def open_project_dialog(screen: BaseScreen[Any], machine: WindowState, fol
     """Ask a project's question again, and return whether it was answered. Call it in a worker."""
     result = await machine.client.run_command(ReadProjectQuestion(folder or ("~" if machine.machine else os.getcwd())))
     if result.question is None:
-        machine.show_error(result.fault)
+        machine.show_error(result.error)
         return False
     notes = (result.trial.message, *result.question.notes) if result.trial else result.question.notes
     return await screen.push_screen_and_await_result(ProjectDialog(machine, result.question._replace(notes=notes)))

@@ -80,9 +80,9 @@ async def confirm_hook_setup(app: App[object], window_state: WindowState) -> Non
     preview = await window_state.client.run_command(PreviewHookSetup())
     # There is nothing to change: everything is set up already, no agent has settings here, or reading failed.
     if not preview.summary:
-        is_done = preview.has_agents and not preview.fault
+        is_done = preview.has_agents and not preview.error
         done = ". ".join(("Your other terminals are already set up", *preview.notes))
-        problem = preview.fault or (
+        problem = preview.error or (
             f"No agent has settings on this machine yet. Run one once, then press {key_label_for('set_up_terminals')}"
         )
         _show_setup_result(window_state, CommandOutcome(is_done, done if is_done else problem))
@@ -144,9 +144,9 @@ class PushSetupDialog(ConfirmDialog):
 async def confirm_push_setup(app: App[object], window_state: WindowState) -> None:
     """Ask for a push notification address, then save it and send a test in a background worker."""
     preview = await window_state.client.run_command(PreviewPushSetup())
-    reason = preview.fault or preview.unavailable
+    reason = preview.error or preview.unavailable
     if reason:
-        _show_setup_result(window_state, CommandOutcome(not preview.fault, reason))
+        _show_setup_result(window_state, CommandOutcome(not preview.error, reason))
         return
     dialog = PushSetupDialog(window_state, preview)
 

@@ -196,7 +196,7 @@ class StartAgentDialog(Dialog[str]):
     def _show_progress_or_problem(self) -> None:
         folders = self._suggestions.folders
         warning = self._task_box.warning
-        note = folders.fault if self._fields.texts["folder"].has_focus else ""
+        note = folders.error if self._fields.texts["folder"].has_focus else ""
         starts_in_parent_repo = self._form.get_main_repo_for_new_worktree(folders.project)
         outage = self.window_state.outage
         if outage:

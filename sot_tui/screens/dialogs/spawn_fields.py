@@ -224,7 +224,7 @@ class StartFormFields:
         folders = self.suggestions.folders
         options = [*AGENTS, *(RadioOption(*agent) for agent in folders.agents)]
         # The selected agent stays on offer if the user chose it, or if it is not known what is installed.
-        if form.chose_agent or self.suggestions.listed_path is None or folders.fault:
+        if form.chose_agent or self.suggestions.listed_path is None or folders.error:
             options += [option for option in group.options if option.key == form.agent]
         elif form.agent not in dict(options):
             form.agent = catalog.DEFAULT.key

@@ -57,8 +57,8 @@ class ConversationHistoryScreen(HistoryBrowser):
         )
         while True:
             results = await self.window_state.client.run_command(replace(search, offset=len(hits)))
-            if results.fault:
-                self.show_failure(results.fault)
+            if results.error:
+                self.show_failure(results.error)
                 return
             for hit in results.found[: CONVERSATIONS_LIMIT - len(hits)]:
                 hits[str(len(hits) + 1)] = hit

@@ -69,8 +69,8 @@ class FinishedWorkScreen(HistoryBrowser):
         if work is None:
             self._merged_ids = frozenset(self.window_state.fleet.merged_tasks)
             work = await self.window_state.client.run_command(ListFinishedWork(midnight, since))
-            if work.fault:
-                self.show_failure(work.fault)
+            if work.error:
+                self.show_failure(work.error)
                 return
             self._work = work
             self.window_state.show_error(work.warning)

@@ -91,8 +91,8 @@ async def _start_agent_resuming_conversation(
     """
     window_state = screen.window_state
     alternatives = await window_state.client.run_command(FindAlternativeResumeFolders(original.root, past))
-    if alternatives.fault:
-        window_state.show_error(f"Not started: {alternatives.fault}")
+    if alternatives.error:
+        window_state.show_error(f"Not started: {alternatives.error}")
         return ""
     request = await _choose_resume_folder(screen, original, alternatives.repository, worktree_name)
     if request is None:

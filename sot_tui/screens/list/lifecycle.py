@@ -74,8 +74,8 @@ async def restart_ended_agent(
             ("Folder", row.folder or row.root),
             ("Last run", wording.describe_how_agent_exited(row)),
         )
-        if command.fault:
-            window_state.show_error(f"{line.caption}: {command.fault}")
+        if command.error:
+            window_state.show_error(f"{line.caption}: {command.error}")
             return
         dialog = ConfirmDialog(window_state, f"Run {line.caption} again?", facts, "Run", focus_confirm=True)
         choice: int = 1 if row.is_agent else await screen.push_screen_and_await_result(dialog)

@@ -112,7 +112,7 @@ async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, i
     if accounts or plan.successors:  # use a second worker, because keys wait for this one and a move is slow
         screen.start_worker(choose)
     else:
-        machine.show_error(plan.fault or "No agent is installed that could take over")
+        machine.show_error(plan.error or "No agent is installed that could take over")
 
 
 async def _move_agents_to_account(

@@ -49,12 +49,12 @@ async def edit_file(app: App[None], command: str, path: str) -> str:
 async def edit_text(app: App[None], window_state: WindowState, text: str) -> tuple[str, str]:
     """Edit text in the external editor. Return the new text (or the original, if unreadable) and any error."""
     editor_file = await window_state.client.run_command(CreateTempFileForEditor(text))
-    if editor_file.fault:
-        return text, editor_file.fault
+    if editor_file.error:
+        return text, editor_file.error
     error = await edit_file(app, window_state.editor, editor_file.path)
     body = await window_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
-    if body.fault:
-        return text, error or body.fault
+    if body.error:
+        return text, error or body.error
     return show.sanitize_for_editing(body.text), error
 
 

@@ -131,8 +131,8 @@ class InboxScreen(MessageListScreen):
             self.window_state.show_error(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
             self.set_timer(RETRY_SECS, self._load_inbox)
             return
-        if page.fault and self._page.total:
-            self.window_state.show_error(page.fault)  # keep the current list: unreadable does not mean empty
+        if page.error and self._page.total:
+            self.window_state.show_error(page.error)  # keep the current list: unreadable does not mean empty
             return
         self._show_message_page(page)
         for note in page.notes:
@@ -260,8 +260,8 @@ class InboxScreen(MessageListScreen):
         if not self.is_open or page.handle != self.handle:
             return
         self._cache_message_page(page)
-        if page.fault:
-            self.window_state.show_error(page.fault)
+        if page.error:
+            self.window_state.show_error(page.error)
         if last not in self._messages:
             self._unavailable.add(last)
         self._missing.clear()
@@ -273,7 +273,7 @@ class InboxScreen(MessageListScreen):
     def update_title(self) -> None:
         """Show whose inbox this is, its size or state, and how many unread messages are out of sight."""
         count = pluralize(self._page.total, "message")
-        if self._page.fault:
+        if self._page.error:
             state = "unreadable"
         elif self._has_loaded:
             state = ""
@@ -306,9 +306,9 @@ class InboxScreen(MessageListScreen):
     def get_reading_pane_placeholder(self) -> str:
         if self._page.total and self.get_cached_child("index", LineList).selected_key is not None:
             return "Loading …"
-        if self._page.fault:
+        if self._page.error:
             return (
-                f"{self._page.fault} · Press {key_label_for('reload', KeyContext.MESSAGES)} to try again, or "
+                f"{self._page.error} · Press {key_label_for('reload', KeyContext.MESSAGES)} to try again, or "
                 "run sot-tui doctor"
             )
         return "No messages" if self._has_loaded else ""

@@ -270,7 +270,7 @@ class MessageListScreen(BaseScreen[None]):
     def _show_message_body(self, message: InboxMessage, body: MessageBody) -> None:
         text = body.text or message.text
         omitted = body.chars - len(body.text)
-        note = body.fault
+        note = body.error
         if omitted and not note:
             editor_key = key_label_for("open_editor", KeyContext.MESSAGES)
             note = f"… and {omitted:,} more characters. Press {editor_key} to open it all in your editor"
@@ -425,8 +425,8 @@ class MessageListScreen(BaseScreen[None]):
             body = MessageBody(message.text, message.chars)
         else:
             body = await self.window_state.client.run_command(ReadMessage(message))
-        if body.fault:
-            self.window_state.show_error(body.fault)
+        if body.error:
+            self.window_state.show_error(body.error)
             return
         # Replace control characters, so that the text is safe to paste into a shell. The limit is high enough that no
         # line is cut, even one that consists of tabs.
@@ -451,8 +451,8 @@ class MessageListScreen(BaseScreen[None]):
             return
         self.mark_message_opened(message)
         editor_file = await self.window_state.client.run_command(CreateTempFileForEditor(letter=message))
-        if editor_file.fault:
-            self.window_state.show_error(editor_file.fault)
+        if editor_file.error:
+            self.window_state.show_error(editor_file.error)
             return
         try:
             error = await editor.edit_file(self.app, self.window_state.editor, editor_file.path)

@@ -83,7 +83,7 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
     """Send a failed merge back to its agent, and after confirmation all that stayed with it. None if declined."""
     staying = list_tasks_to_send_back(machine, failed)
     outputs = {merge: await machine.client.run_command(ReadMergeOutput(merge.id)) for merge in staying or [failed]}
-    fault = next((output.fault for output in outputs.values() if output.fault), "")
+    fault = next((output.error for output in outputs.values() if output.error), "")
     if fault:
         return CommandOutcome.failure(fault)
     # An older engine does not report `is_conflict` and cannot send tasks back, so only this one gets its prompt.
@@ -117,8 +117,8 @@ async def confirm_and_undo_last_merge(
     declines.
     """
     plan = await machine.client.run_command(PlanMergeUndo(folder))
-    if plan.fault:
-        return CommandOutcome.failure(plan.fault)
+    if plan.error:
+        return CommandOutcome.failure(plan.error)
     if commit and commit != plan.commit:
         return CommandOutcome.failure("Only the last merge in a project can be undone")
     if not await screen.push_screen_and_await_result(

@@ -190,12 +190,12 @@ class MergeDialog(YesNoDialog[bool]):
             self.call_later(self._fetch_merge_plans)
             return
         self._busy_text = ""
-        self._error = self._error or result.fault
+        self._error = self._error or result.error
         self._update_display()
         folder = self._proposal.folder_to_undo
         if folder:
             undo_plan = await self.window_state.client.run_command(PlanMergeUndo(folder))
-            self._has_merge_to_undo = not undo_plan.fault
+            self._has_merge_to_undo = not undo_plan.error
             self.update_key_hint_line()
 
     def _discard_outdated_output(self) -> None:
@@ -594,11 +594,11 @@ class MergeDialog(YesNoDialog[bool]):
         # The merge may have finished while its output was read.
         if not self._running_batch:
             return
-        if not output.fault:
+        if not output.error:
             self._output = output
         if merge.is_pending:
             step = merge.text or "Waiting for earlier merges"
-            self._busy_text = output.fault or f"{step} …"
+            self._busy_text = output.error or f"{step} …"
         else:
             self._running_batch = ""
             self._busy_text = _PLANNING

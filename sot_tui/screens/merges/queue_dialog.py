@@ -246,7 +246,7 @@ class MergeQueueDialog(Dialog[None]):
     @work(group="queue output", exit_on_error=False)
     async def _fetch_and_show_merge_output(self, item: _MergeQueueEntry) -> None:
         self._output = await item.machine.client.run_command(ReadMergeOutput(item.merge.id))
-        self._output_of = None if self._output.fault else item.merge
+        self._output_of = None if self._output.error else item.merge
         self._show_selected_merge_details()
 
     @on(LineList.Moved)

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, CommandOutcome]:
     """Move a task off rejected work or send it back. Return which of the two was tried, and the outcome."""
     result = await machine.client.run_command(UnblockTask(line.agent.id))
-    if result.fault:
-        return Step.NONE, CommandOutcome.failure(result.fault)
+    if result.error:
+        return Step.NONE, CommandOutcome.failure(result.error)
     if result.send_back is None:
         await machine.poll_briefly_until_true(lambda: not _is_still_blocked(machine, line))
         return Step.MOVE, CommandOutcome(succeeded=True, message=result.message)

@@ -258,7 +258,7 @@ class TaskDecisions(ActionGroup):
         state = self.window_state
         output = await state.client.run_command(ReadCheckOutput(line.agent.id))
         has_prompt = bool(output.fix_prompt)
-        reason = output.fault or follow_up.explain_why_fix_cannot_be_requested(state, self._key, has_prompt=has_prompt)
+        reason = output.error or follow_up.explain_why_fix_cannot_be_requested(state, self._key, has_prompt=has_prompt)
         if reason or line.check is None:
             state.show_error(reason)
             return False

@@ -47,8 +47,8 @@ class FailureOutput:
         if check is None or check != self._read_for:
             return PagePart("", "")
         output = self._output
-        if output.fault:
-            return PagePart("Output", f"It could not be read: {output.fault}", "second")
+        if output.error:
+            return PagePart("Output", f"It could not be read: {output.error}", "second")
         rows = [f"$ {output.command}"] if output.command else []
         if len(output.lines) > _SHOWN_LINES:
             rows.append(f"{show.ELLIPSIS} {key_label_for('feedback')} in the list shows the earlier lines")

@@ -51,7 +51,7 @@ class DiffLoader:
         result = await self._client.run_command(ReadDiff(self.folder, self.range, self.seen, quick, known_version))
         # A status without a time was never read.
         if not result.status.at:
-            raise UnreadableError(result.fault)
+            raise UnreadableError(result.error)
         # The review opens on this tab, so it should not be empty while there is older work to read.
         if result.diff and not result.diff.files and self.range is DiffRange.SINCE_SEEN:
             result = await self._read_older_changes(result)
@@ -60,9 +60,9 @@ class DiffLoader:
             ordered = result.diff._replace(files=tuple(files))
             return LoadedDiff(result.status, result.shown, ordered, await run_in_daemon_thread(_parse_diff, ordered))
         # The engine sends no diff if the version that we named is still the current one.
-        if current and not result.fault:
+        if current and not result.error:
             return current._replace(status=result.status, version=result.shown)
-        return make_empty_diff_with_note(f"{self.folder}: {result.fault}", result.status)
+        return make_empty_diff_with_note(f"{self.folder}: {result.error}", result.status)
 
     async def _read_older_changes(self, empty: DiffResult) -> DiffResult:
         """Return the changes that are not new, with a note that says so, or `empty` if there are none."""
@@ -84,8 +84,8 @@ class DiffLoader:
     async def load_file_lines(self, blob: str, start: int, count: int) -> tuple[str, ...]:
         """Return `count` lines of a file from index `start`, or all the rest for 0. Raises UnreadableError."""
         result = await self._client.run_command(ReadFileLinesForDiff(self.folder, blob, start, count))
-        if result.fault:
-            raise UnreadableError(result.fault)
+        if result.error:
+            raise UnreadableError(result.error)
         return result.lines
 
 

@@ -126,7 +126,7 @@ class DiffReloader(ActionGroup):
         self._comments.merge_stored(review.comments)
         self._comments.viewed |= set(review.viewed)
         self._loader.seen = review.seen
-        self.window_state.show_error(f"Comments could not be read: {review.fault}" if review.fault else "")
+        self.window_state.show_error(f"Comments could not be read: {review.error}" if review.error else "")
 
     @in_worker("findings")
     async def load_findings(self) -> None:

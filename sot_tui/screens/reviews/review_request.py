@@ -34,7 +34,7 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowStat
     installed = await machine.client.run_command(ListFolders(""))
     reviewers = [catalog.get_agent_definition(key) for key in rank_reviewers(line.agent.kind, dict(installed.agents))]
     if not reviewers:
-        machine.show_error(installed.fault or NO_REVIEWER)
+        machine.show_error(installed.error or NO_REVIEWER)
         return
     vendors = " or ".join(f"{reviewer.vendor} ({reviewer.name})" for reviewer in reviewers)
     replaces = " They replace those that you have not kept." if review.open_findings else ""

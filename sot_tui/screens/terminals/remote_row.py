@@ -59,14 +59,14 @@ class RemoteTerminalScreen(BaseScreen[None]):
             result = await self.window_state.client.run_command(ReadRemoteScreen(self.handle, viewed))
             if not self.is_open:
                 return
-            viewed = viewed and bool(result.fault)  # report the user's viewing only once
-            if result.fault and self._last_result is not None and self._last_result.lines:
+            viewed = viewed and bool(result.error)  # report the user's viewing only once
+            if result.error and self._last_result is not None and self._last_result.lines:
                 # Keep the last screen, labelled as old.
-                result = RemoteAgentScreen(self._last_result.lines, result.fault)
+                result = RemoteAgentScreen(self._last_result.lines, result.error)
             else:
                 self._fetched_at = self.window_state.now()
             self._last_result = result
-            self.get_cached_child("far-text", TextViewer).show_text("\n".join(result.lines), note=result.fault)
+            self.get_cached_child("far-text", TextViewer).show_text("\n".join(result.lines), note=result.error)
             self.refresh_on_clock_tick()
             await asyncio.sleep(POLL_SECS)
 
@@ -81,7 +81,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
         host = agent.host if agent is not None else ""
         if result is None:
             status = "loading …"
-        elif result.fault:
+        elif result.error:
             status = (
                 f"as of {format_age(self.window_state.now() - self._fetched_at)} ago"
                 if result.lines

@@ -75,7 +75,7 @@ class CompletionMenu(show.SanitizedTextWidget):
         self._index = 0
         self._top = 0
         self.was_browsed = False
-        self.display = bool(completions.items or completions.fault)
+        self.display = bool(completions.items or completions.error)
         self.border_subtitle = show.make_sanitized_content(hint if completions.items else "")
         self.redraw()
 
@@ -103,7 +103,7 @@ class CompletionMenu(show.SanitizedTextWidget):
         cells = width - _BORDER
         height = count + _BORDER
         rows = [self._paint(index, cells) for index in range(len(items))[self._top : self._top + count]]
-        fault = show.fit_to_width(f" {show.sanitize(self._completions.fault)}", cells)
+        fault = show.fit_to_width(f" {show.sanitize(self._completions.error)}", cells)
         self.set_content(Content("\n").join(rows) if rows else Content.styled(fault, "$second"))
         self.styles.width = width
         self.styles.height = height

@@ -57,7 +57,7 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
             screen.on_resize()
             screen.action_answer(questions.SUBMIT_KEY)
             assert (chosen, state.last_outcome.message) == ([], guards.NOTHING_TICKED)
-        one.engine.answers[commands.ReadTerminalDialog] = commands.TerminalDialogContent(fault="no dialog is open")
+        one.engine.answers[commands.ReadTerminalDialog] = commands.TerminalDialogContent(error="no dialog is open")
         assert "no dialog is open" in (await sending.fetch_question(state, line, None, whole=False)).message
 
 

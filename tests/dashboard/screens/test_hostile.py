@@ -147,7 +147,7 @@ async def test_hostile_text_in_search_sent_mail_and_threads_has_no_effect(text: 
     )
     client = FakeClient(fleet())
     client.answers[SearchMail] = MailSearchResult(letters, notes=(text,))
-    client.answers[ReadMessage] = MessageBody(text, 10 * len(text) + 1, fault=text)
+    client.answers[ReadMessage] = MessageBody(text, 10 * len(text) + 1, error=text)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("enter")

@@ -41,7 +41,7 @@ async def test_command_is_run_again_only_after_a_confirmation():
 
 async def test_run_again_starts_nothing_if_the_command_is_unknown():
     window = Window({"api": "-"})
-    window.scene.answers[commands.GetResumeCommand] = commands.ResumeCommandLine("", fault="its folder is gone")
+    window.scene.answers[commands.GetResumeCommand] = commands.ResumeCommandLine("", error="its folder is gone")
     await lifecycle.restart_ended_agent(window.screen, window.entry("api"), tuple)
     assert not sent(window, commands.ResumeRow)
     assert "its folder is gone" in window.message

@@ -299,7 +299,7 @@ async def test_message_that_vanishes_before_it_is_fully_read_says_so(comm_home: 
             path.write_bytes(left)
             gone = await opened.engine.run_command(ReadMessage(letter))
             assert gone.text == ""
-            assert gone.fault == "it is no longer there: the inbox of @bob was cut back, or is another one"
+            assert gone.error == "it is no longer there: the inbox of @bob was cut back, or is another one"
             screen._show_message_body(letter, gone)
         assert "it is no longer there" in body(opened)
 

@@ -174,23 +174,23 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         window = one.app.window_state
         screen = await show(one, mail.InboxScreen(window, ME))
         assert "No message is selected" in screen.explain_why_action_unavailable("copy")
-        await load(MessagePage(ME, fault="it is unreadable"))
+        await load(MessagePage(ME, error="it is unreadable"))
         assert "it is unreadable" in one.widget_text("#letter-head")
 
         page = MessagePage(ME, (first, second), 2, 7, ("it was cut",))
         assert await load(MessagePage(ME, busy=True), page) == "it was cut"
         assert (MarkMessageBatchRead(7) in engine.commands, screen.selected_message().read) == (True, False)
-        assert (await load(MessagePage(ME, fault="it broke")), len(index(one).line_keys)) == ("it broke", 2)
+        assert (await load(MessagePage(ME, error="it broke")), len(index(one).line_keys)) == ("it broke", 2)
 
         other = replace(second, text="other", mark="other")
         await load(MessagePage(ME, (other,), 2))
         screen.replace_cached_message(second)
         assert (screen.message_for_key("1"), screen.message_for_key("2")) == (None, other)
         newest = MessagePage(ME, (other,), 2)
-        older = MessagePage(ME, fault="older ones are unreadable")
+        older = MessagePage(ME, error="older ones are unreadable")
         engine.answers[ReadInbox] = lambda command: asyncio.sleep(0, older if command.before else newest)
         screen.action_reload()
-        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.message == older.fault)
+        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.message == older.error)
 
         assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
         engine.fleet = engine.fleet._replace(stance=EngineRole.VIEWER)
@@ -249,7 +249,7 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
         release.set()
         await press(one)
         assert "all of 2" not in body(one)
-        engine.answers[ReadMessage] = MessageBody(fault="it is gone")
+        engine.answers[ReadMessage] = MessageBody(error="it is gone")
         await select(3)
         assert ("start 3" in body(one), "it is gone" in one.screen_text()) == (True, True)
         assert "your own message" in screen.explain_why_action_unavailable("reply")
@@ -257,7 +257,7 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
         engine.answers[ReadMessage] = MessageBody("a part", 100)
         assert not (await act("copy")).succeeded
 
-        engine.answers[CreateTempFileForEditor] = EditorTempFile(fault=FAILURE.message)
+        engine.answers[CreateTempFileForEditor] = EditorTempFile(error=FAILURE.message)
         assert await act("open_editor") == FAILURE
         file = engine.answers[CreateTempFileForEditor] = EditorTempFile("/message.txt")
         await act("open_editor")

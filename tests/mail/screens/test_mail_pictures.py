@@ -103,7 +103,7 @@ PEEK = (
     inbox_message(2, ME, "keep it for one release", 200, inbox="Backend-box", opened=True),
     inbox_message(3, "Analysis-wt-rot-box", "thanks, refitting", 100, inbox="Backend-box"),
 )
-BROKEN = MessagePage(ME, fault=f"the inbox of @{ME} could not be read: Input/output error")
+BROKEN = MessagePage(ME, error=f"the inbox of @{ME} could not be read: Input/output error")
 SOME = BroadcastResult(False, "Broadcast to 8 of 9 agent(s).", failed=(REFUSED,), left=("Old-laptop",), reached=8)
 READ_ONLY = fleet(stance=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
 

@@ -33,8 +33,8 @@ def no_terminal(monkeypatch):
     ("command", "file", "body", "text", "error"),
     [
         ("sh -c 'exit 3'", FILE, MessageBody("edited\x1b"), "edited␛", "ended with 3"),
-        ("sh -c :", FILE, MessageBody(fault="it is unreadable"), "mine", "it is unreadable"),
-        ("sh -c :", EditorTempFile(fault="there is no file"), EDITED, "mine", "there is no file"),
+        ("sh -c :", FILE, MessageBody(error="it is unreadable"), "mine", "it is unreadable"),
+        ("sh -c :", EditorTempFile(error="there is no file"), EDITED, "mine", "there is no file"),
         ("sh 'unclosed", FILE, EDITED, "edited", "cannot be split"),
         ("/no/such/editor", FILE, EDITED, "edited", "could not be started"),
     ],

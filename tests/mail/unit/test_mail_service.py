@@ -64,7 +64,7 @@ def test_no_mail_is_sent_or_read_until_the_users_address_is_verified(mail, servi
     assert service.send("api", "hello").message.startswith("FAILED -> @api")
     assert not service.broadcast(SendBroadcast("hello")).succeeded
     page = service.read_inbox_page(POLL)
-    assert (mail.read("api"), page.letters, bool(page.fault)) == ([], (), True)
+    assert (mail.read("api"), page.letters, bool(page.error)) == ([], (), True)
 
 
 def test_no_file_is_touched_for_an_address_that_is_a_path_or_somebody_elses(mail, service):
@@ -74,7 +74,7 @@ def test_no_file_is_touched_for_an_address_that_is_a_path_or_somebody_elses(mail
     assert not service.send(path, "hello").succeeded
     assert service.broadcast(SendBroadcast("hello", (path,))).left == (path,)
     for command in (ReadInbox(path), ReadInbox("api", poll=True)):
-        assert service.read_inbox_page(command).fault
+        assert service.read_inbox_page(command).error
     assert (service.read_inbox_page(ReadInbox("api")).total, mail.read("api")) == (1, ["hello"])
 
 
@@ -93,7 +93,7 @@ def test_unreadable_or_busy_inbox_is_reported(mail, service, store, monkeypatch)
     mail.inbox(ME).unlink()
     mail.inbox(ME).symlink_to(mail.inbox(ME).name)  # a loop stops root too
     results = (*map(service.read_inbox_page, (POLL, ReadInbox(ME))), service.write_editor_file(message))
-    assert all("could not be read" in result.fault for result in results)
+    assert all("could not be read" in result.error for result in results)
     assert "could not be read" in search.search_next_mail_chunk(mail.home, store, SearchMail(("hello",))).notes[0]
     monkeypatch.setattr(inbox, "read_unread_batch", lambda *_: inbox.InboxBusy("it is being written"))
     assert service.read_inbox_page(POLL).busy
@@ -116,7 +116,7 @@ def test_message_of_a_replaced_inbox_does_not_pass_its_place_or_flag_to_another(
     mail.inbox(ME).write_text("")
     for text in replacements:
         mail.deliver(ME, text)
-    assert "no longer there" in service.read_message_body(page.letters[0]).fault
+    assert "no longer there" in service.read_message_body(page.letters[0]).error
     assert service.read_inbox_page(POLL).waiting == ()
 
 

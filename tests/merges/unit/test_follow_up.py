@@ -100,7 +100,7 @@ async def test_send_back_takes_only_the_tasks_of_the_batch_and_only_if_confirmed
     others = (queued("c", batch="other"), queued("d", MergeState.HANDED_BACK), queued("e"))
     failed = queued("a")
     scene, window = open_window(failed, queued("b"), *others, peers="e")
-    scene.answers[ReadMergeOutput] = MergeOutputTail(fault="No longer listed")
+    scene.answers[ReadMergeOutput] = MergeOutputTail(error="No longer listed")
     assert await follow_up.send_back(answering(1), window, failed) == CommandOutcome.failure("No longer listed")
     scene.answers[ReadMergeOutput] = MergeOutputTail(fix_prompt="Fix it", is_conflict=False)
     assert (await follow_up.send_back(answering(0), window, failed), list_acts(scene)) == (None, [])
@@ -113,7 +113,7 @@ async def test_send_back_takes_only_the_tasks_of_the_batch_and_only_if_confirmed
 )
 async def test_undo_takes_back_only_the_last_merge_after_a_confirmation(fault, commit, answer):
     scene, window = open_window()
-    scene.answers[PlanMergeUndo] = MergeUndoPreview(commit="last", fault=fault)
+    scene.answers[PlanMergeUndo] = MergeUndoPreview(commit="last", error=fault)
     await follow_up.confirm_and_undo_last_merge(answering(answer), window, "/src/a", commit)
     assert list_acts(scene) == [UndoMerge] * ((fault, commit, answer) == ("", "last", 1))
 

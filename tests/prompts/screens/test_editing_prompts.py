@@ -166,7 +166,7 @@ async def test_recall_and_completion_insert_only_what_the_user_picks():
         assert not await field._complete()
         await press(one, "tab")
         assert field.text == "@a␛[2J "
-        field.menu.offer(Completions(fault=CLEAR))
+        field.menu.offer(Completions(error=CLEAR))
         assert "\x1b" not in str(field.menu.content)
 
         field.set_text("")

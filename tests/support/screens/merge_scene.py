@@ -82,7 +82,7 @@ class MergeScene(Scene):
 
         super().__init__({f"shop-wt-{name}": f"+ {text}" for name, text in COMMIT_SUBJECTS.items()})
         self.answers |= {PreviewMerges: plan, ReadMergeOutput: read_output}
-        self.answers[PlanMergeUndo] = MergeUndoPreview(fault="There is no merge to undo")
+        self.answers[PlanMergeUndo] = MergeUndoPreview(error="There is no merge to undo")
 
     def show_running_queue(self, now):
         results = {

@@ -441,4 +441,4 @@ async def test_form_is_told_if_the_disk_of_the_folders_hangs(bench):
     context = Context(bench)
     context.origin = SimpleNamespace(machine="")
     context.in_thread = lambda _: asyncio.Event().wait()
-    assert "could not be listed" in (await context.handle(ListFolders("/"))).fault
+    assert "could not be listed" in (await context.handle(ListFolders("/"))).error

@@ -287,8 +287,8 @@ async def test_row_commands_say_why_nothing_is_hosted_here(comm_home: Path) -> N
         assert (await engine.run_command(CreateRow("", "/"))).message == "it only looks; nothing was started"
         for command in (StopAgentTerminal("a", remove=True), ResumeRow("a"), AnswerDialog("a", "1", ())):
             assert (await engine.run_command(command)).message == "it only looks; nothing was changed"
-        assert (await engine.run_command(GetResumeCommand("a"))).fault == "it only looks"
-        assert (await engine.run_command(ReadTerminalDialog("a"))).fault == "it only looks"
+        assert (await engine.run_command(GetResumeCommand("a"))).error == "it only looks"
+        assert (await engine.run_command(ReadTerminalDialog("a"))).error == "it only looks"
 
 
 async def test_folders_that_match_a_partial_path_are_returned(comm_home: Path) -> None:
@@ -301,7 +301,7 @@ async def test_folders_that_match_a_partial_path_are_returned(comm_home: Path) -
         assert found.names == (f"{parent}/Api", f"{parent}/api-tools")
         assert (await engine.run_command(ListFolders(f"{parent}/"))).names[-1] == f"{parent}/web"
         assert (await engine.run_command(ListFolders(f"{parent}/."))).names == (f"{parent}/.hidden",)
-        assert (await engine.run_command(ListFolders(f"{parent}/no/x"))).fault.endswith("No such file or directory")
+        assert (await engine.run_command(ListFolders(f"{parent}/no/x"))).error.endswith("No such file or directory")
         assert found.accounts == ("default",)
         (Path(os.environ["HOME"]) / "mine").mkdir(parents=True)
         (Path(os.environ["HOME"]) / ".claude-auth" / "work").mkdir(parents=True)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 TO_IT = ("slash", *"r-l", "enter")
 SHOWN = RemoteAgentScreen(("$ make test", "412 passed in 31.2s", "\x1b[31mnot red\x1b[0m [b]not bold[/b]", "", "$ "))
-SILENT = RemoteAgentScreen(fault="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
+SILENT = RemoteAgentScreen(error="the daemon on laptop did not answer at ssh:laptop: Connection timed out")
 
 
 def laid_out(*answers: RemoteAgentScreen) -> Callable[[FakeClient], None]:

@@ -508,7 +508,7 @@ def test_complete_form_builds_a_request_with_the_options_that_its_agent_has(
 
 async def test_form_says_why_its_folder_cannot_be_listed_and_can_still_start() -> None:
     client = FakeClient(fleet_with_rows())
-    client.answers[ListFolders] = FolderSuggestions(fault="/x: Permission denied")
+    client.answers[ListFolders] = FolderSuggestions(error="/x: Permission denied")
     client.answers[CreateRow] = StartRowResult(succeeded=True, message="", row=next(iter(client.fleet.rows)))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:

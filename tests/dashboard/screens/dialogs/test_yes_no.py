@@ -102,7 +102,7 @@ async def test_confirmation_shows_no_second_key_if_a_button_names_its_own(key, b
 @pytest.mark.parametrize("fault", ["", "There is no merge to undo"])
 async def test_merge_dialog_offers_undo_only_if_there_is_a_merge_to_undo(fault):
     scene = MergeScene()
-    scene.answers[PlanMergeUndo] = MergeUndoPreview(fault=fault)
+    scene.answers[PlanMergeUndo] = MergeUndoPreview(error=fault)
     async with open_scene(scene, (200, 60)) as one:
         await press(one, "M")
         await one.until(

@@ -174,7 +174,7 @@ async def test_action_says_why_it_cannot_apply_to_a_line():
 async def test_nothing_is_typed_and_the_reason_is_given_if_no_dialog_could_be_read(monkeypatch):
     monkeypatch.setattr(live, "RETRY_COUNT", 0)
     client = FakeClient(fleet_with_rows())
-    client.answers[ReadDialogInEnlargedTerminal] = TerminalDialogContent(fault="its screen shows no dialog")
+    client.answers[ReadDialogInEnlargedTerminal] = TerminalDialogContent(error="its screen shows no dialog")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()

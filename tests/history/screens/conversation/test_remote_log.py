@@ -169,7 +169,7 @@ async def test_opencode_answer_is_updated_while_it_is_being_written(tmp_path):
             ConversationPage((TranscriptEntry("new kind", "x"), TranscriptEntry("note", "kept", key=(1, 0))), 0, 9),
             "kept",
         ),
-        (ConversationPage(fault="atlas is not connected"), "atlas is not connected"),
+        (ConversationPage(error="atlas is not connected"), "atlas is not connected"),
     ],
 )
 @pytest.mark.guard

@@ -212,7 +212,7 @@ async def test_saved_drafts_and_editor_files_come_back(comm_home: Path, kind: st
         assert (kept.text, kept.left, kept.to_all) == (draft.text, draft.left, True)
         assert (await at.client.run_command(DeleteDraft("to:anna"))).succeeded
         sheet = await at.client.run_command(CreateTempFileForEditor("text"))
-        assert not sheet.fault
+        assert not sheet.error
         assert (await at.client.run_command(ReadAndDeleteEditorFile(sheet))).text == "text"
 
 
@@ -279,7 +279,7 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
     assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
     assert refused == CommandOutcome(succeeded=False, message="FAILED -> @anna: the engine is gone; nothing was sent")
-    assert (await client.run_command(ReadInbox("anna"))).fault == "the engine is gone"
+    assert (await client.run_command(ReadInbox("anna"))).error == "the engine is gone"
     await client.close()
     pool.close()
 

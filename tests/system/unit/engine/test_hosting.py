@@ -149,7 +149,7 @@ async def test_only_one_of_two_dashboards_polls_the_operators_mail(comm_home: Pa
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         seen = await second.run_command(ReadInbox("operator-box", poll=True))
-        assert ([letter.text for letter in seen.letters], seen.batch, seen.fault) == (["hello"], 0, "")
+        assert ([letter.text for letter in seen.letters], seen.batch, seen.error) == (["hello"], 0, "")
         assert not cursor.exists()
         polled = await first.run_command(ReadInbox("operator-box", poll=True))
         assert polled.batch
@@ -224,7 +224,7 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
             ClearStaleRegistryLock("r"),
             LockRecoveryResult(LockRecoveryStatus.REFUSED, "why; the lock was left as it is"),
         ),
-        (CreateTempFileForEditor("x"), EditorTempFile(fault="why; no file was made")),
+        (CreateTempFileForEditor("x"), EditorTempFile(error="why; no file was made")),
         (
             client.SendPrompt("anna", "x"),
             client.SendPromptResult(succeeded=False, message="Not sent: why", refusal="why"),

@@ -257,13 +257,13 @@ def test_removed_or_huge_editor_file_is_reported_and_nothing_is_lost(tmp_path: P
     sheet = here.create_editor_file(b"x")
     with open(sheet.path, "wb") as file:
         file.truncate(user_store.EDITOR_FILE_BYTES + 1)
-    assert here.read_and_remove_editor_file(sheet).fault.endswith(
+    assert here.read_and_remove_editor_file(sheet).error.endswith(
         f"longer than 4194304 bytes; it stays in {sheet.path}"
     )
     assert os.path.exists(sheet.path)
     os.unlink(sheet.path)
     assert (
-        here.read_and_remove_editor_file(sheet).fault
+        here.read_and_remove_editor_file(sheet).error
         == f"what the editor wrote could not be read (No such file or directory): {sheet.path}"
     )
 
@@ -279,7 +279,7 @@ def test_editor_file_from_outside_this_store_is_not_read_or_removed(tmp_path: Pa
     with open(path, "w") as file:
         file.write("mine")
     assert here.read_and_remove_editor_file(EditorTempFile(path)) == MessageBody(
-        fault=f"this is no sheet of this engine: {path}"
+        error=f"this is no sheet of this engine: {path}"
     )
     assert os.path.exists(path)
 
@@ -299,7 +299,7 @@ def test_editor_file_is_cleaned_up_only_once_its_dashboard_is_gone(tmp_path: Pat
 def test_lack_of_room_for_an_editor_file_is_reported(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("no folder")
     assert store(tmp_path).create_editor_file(b"x") == EditorTempFile(
-        fault="there is no file to open an editor with: Not a directory"
+        error="there is no file to open an editor with: Not a directory"
     )
 
 
@@ -316,7 +316,7 @@ def test_store_reports_each_failure_if_its_folder_is_unusable(open_store, tmp_pa
     assert "could not be read" in store.load_drafts().faults[0]
     assert "could not be kept" in store.add_unopened_messages("me", [MESSAGE])
     assert "could not be kept" in store.mark_message_opened(MESSAGE)
-    assert store.create_editor_file(b"").fault
+    assert store.create_editor_file(b"").error
 
 
 @pytest.mark.guard
@@ -355,9 +355,9 @@ def test_editor_file_stays_if_it_is_not_ours_or_was_not_read_in_full(open_store,
     outside.parent.mkdir()
     outside.write_text("notes")
     for path in (str(outside), short.path.replace("/sheets/", "/sheets/../sheets/")):
-        assert "no sheet" in store.read_and_remove_editor_file(EditorTempFile(path)).fault
-    assert "it stays" in store.read_and_remove_editor_file(long).fault
+        assert "no sheet" in store.read_and_remove_editor_file(EditorTempFile(path)).error
+    assert "it stays" in store.read_and_remove_editor_file(long).error
     open_store().create_editor_file(b"")  # clears the files of windows that have ended
     assert store.read_and_remove_editor_file(short).text == "short"
     assert [os.path.exists(path) for path in (outside, long.path, short.path)] == [True, True, False]
-    assert "could not be read" in store.read_and_remove_editor_file(short).fault
+    assert "could not be read" in store.read_and_remove_editor_file(short).error

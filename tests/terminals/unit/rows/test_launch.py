@@ -202,8 +202,8 @@ def test_plan_with_an_unusable_folder_label_or_address_is_refused(home, environ,
         "task_named_label",
         "handle_in_use",
     ]
-    assert new_row.list_branches(environ, f"{tmp_path}/shop").fault
-    assert "does not exist" in new_row.list_branches(environ, "shop").fault
+    assert new_row.list_branches(environ, f"{tmp_path}/shop").error
+    assert "does not exist" in new_row.list_branches(environ, "shop").error
     Path(home.registry_path).write_text("{")
     assert refuse() == "registry_unread"
 
@@ -227,13 +227,13 @@ def test_busy_remote_or_unprintable_folder_is_not_suggested(home, environ, tmp_p
     monkeypatch.setattr(new_row, "LIST_SECS", 600)
     assert (suggest().recent, odd.root in suggest().names) == ((free.root,), False)
     monkeypatch.setattr(new_row, "LIST_SECS", -1)
-    assert "too many files" in suggest().fault
+    assert "too many files" in suggest().error
     monkeypatch.setattr(
         new_row.start_defaults,
         "read_start_defaults",
         lambda *_: permission_modes.apply_start_mode(claude.TABLE, (), "?"),
     )
-    assert "no permission mode" in suggest().fault
+    assert "no permission mode" in suggest().error
 
 
 def test_scope_under_a_user_manager_keeps_the_login_and_uses_no_stale_bus(tmp_path, monkeypatch):

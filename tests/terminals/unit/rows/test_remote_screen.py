@@ -50,14 +50,14 @@ def remote(monkeypatch):
 
 async def test_reason_why_a_screen_cannot_be_fetched_is_escaped(remote):
     for remote.answer in (reply(lines=[1, "\u202e"]), reply(HOSTILE, lines=[]), wire.NoResponse(HOSTILE)):
-        fault = (await remote.view()).fault
+        fault = (await remote.view()).error
         assert fault
         assert fault.isprintable()
     remote.route = NoRouteToMachine(HOSTILE)
-    assert (await remote.view()).fault.isprintable()
+    assert (await remote.view()).error.isprintable()
     remote.agent.workspace_id = ""
-    assert "nothing to show" in (await remote.view()).fault
-    assert "not in the registry" in (await remote.view("gone")).fault
+    assert "nothing to show" in (await remote.view()).error
+    assert "not in the registry" in (await remote.view("gone")).error
 
 
 async def test_huge_screen_is_truncated(remote):

@@ -125,7 +125,7 @@ async def test_answer_pressed_twice_sends_the_dialog_one_key():
 async def test_dialog_that_is_cut_off_even_in_a_tall_terminal_is_not_offered():
     terminal = Terminal(*[CUT] * 4)
     content = await dialogs.TerminalDialogController(terminal.clock).read_dialog(terminal, "shop", enlarge=True)
-    assert content.fault == dialogs.DIALOG_CUT_OFF
+    assert content.error == dialogs.DIALOG_CUT_OFF
 
 
 def lose_connection():
@@ -171,7 +171,7 @@ async def test_reading_the_screen_over_a_lost_connection_is_an_error():
     terminal.fetch_screen_snapshot = lose_connection
     controller = dialogs.TerminalDialogController(terminal.clock)
     screens = RowScreens(lambda _: terminal, terminal.clock)
-    assert ((await controller.read_dialog(terminal, "shop")).fault, (await screens.read_screen("shop")).message) == (
+    assert ((await controller.read_dialog(terminal, "shop")).error, (await screens.read_screen("shop")).message) == (
         "gone",
         "gone",
     )
