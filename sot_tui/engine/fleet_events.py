@@ -144,7 +144,7 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
         case ServiceFailed(service, message, at):
             after = _apply_service_failure(fleet, service, message, at)
         case ServiceRecovered(service):
-            after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.duty != service))
+            after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.service != service))
         case EngineRoleDecided(role, reason):
             after = fleet._replace(stance=role, stance_why=reason)
         case LogOnlyEvent():
@@ -194,6 +194,6 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
 
 def _apply_service_failure(fleet: Fleet, service: str, message: str, at: float) -> Fleet:
     # A service that fails again keeps the time of its first failure.
-    since = next((failure.since for failure in fleet.faults if failure.duty == service), at)
-    others = (failure for failure in fleet.faults if failure.duty != service)
+    since = next((failure.since for failure in fleet.faults if failure.service == service), at)
+    others = (failure for failure in fleet.faults if failure.service != service)
     return fleet._replace(faults=(*others, ServiceFailure(service, message, since)))

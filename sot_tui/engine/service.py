@@ -369,8 +369,8 @@ class Engine:
     def _report_settings_warnings(self) -> None:
         """Replace the warnings shown about the user's settings with the current ones."""
         for failure in self.fleet.faults:
-            if failure.duty.partition(",")[0] == "settings":
-                self.core.apply_event(ServiceRecovered(failure.duty))
+            if failure.service.partition(",")[0] == "settings":
+                self.core.apply_event(ServiceRecovered(failure.service))
         warnings = self.config.warnings
         for number, warning in enumerate(warnings, 1):
             # Each warning gets its own name, so that one does not replace another.

@@ -429,14 +429,14 @@ class RegistryLockRemoval(NamedTuple):
     at: float
 
 
-@json_keys(message="sentence")
+@json_keys(message="sentence", service="duty")
 class ServiceFailure(NamedTuple):
     """An ongoing failure of one of the engine's services.
 
-    `duty` is the service's name, and `message` is the error message for the user.
+    `service` is the service's name, and `message` is the error message for the user.
     """
 
-    duty: str
+    service: str
     """The name of the service that failed. Released windows read it under this name."""
     message: str
     since: float
@@ -572,7 +572,7 @@ class Fleet(NamedTuple):
     @property
     def are_terminals_unknown(self) -> bool:
         """Whether `rows` may lack terminals that run, as for a command in a sandbox that cannot reach the engine."""
-        return any(fault.duty == "rows" for fault in self.faults)
+        return any(fault.service == "rows" for fault in self.faults)
 
     @property
     def is_host(self) -> bool:

@@ -499,9 +499,9 @@ class WindowState(_PerMachineState):
     def _describe_service_failures(self) -> str:
         """Describe the last of the engine's failed services, and count the others."""
         *others, failure = self.fleet.faults
-        parts = [f"{failure.duty}: {failure.message}"]
-        if failure.duty in _SERVICE_ADVICE:
-            parts.append(_SERVICE_ADVICE[failure.duty])
+        parts = [f"{failure.service}: {failure.message}"]
+        if failure.service in _SERVICE_ADVICE:
+            parts.append(_SERVICE_ADVICE[failure.service])
         if others:
             parts.append(f"{len(others)} more: {key_label_for('events')} lists them")
         return " · ".join(parts)

@@ -240,7 +240,7 @@ async def test_service_fails_while_its_folder_is_open_to_all_and_then_recovers(
     folder.mkdir(mode=0o777)
     folder.chmod(0o777)
     async with engine(put_entries(comm_home), topic) as one:
-        await eventually(lambda: [each for each in one.fleet.faults if each.duty == "notify"], "the fault")
+        await eventually(lambda: [each for each in one.fleet.faults if each.service == "notify"], "the fault")
         (fault,) = one.fleet.faults
         assert "is no private folder" in fault.message
         folder.chmod(0o700)
@@ -397,7 +397,7 @@ async def test_unusable_push_record_is_an_error_that_sends_nothing_and_keeps_the
     kept.parent.mkdir(parents=True, mode=0o700)
     kept.write_text("{")
     async with engine(home, topic) as one:
-        await eventually(lambda: [each for each in one.fleet.faults if each.duty == "push"], "the fault")
+        await eventually(lambda: [each for each in one.fleet.faults if each.service == "push"], "the fault")
         assert "move it aside" in one.fleet.faults[0].message
         await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
         mail(home, "please look")

@@ -196,8 +196,8 @@ async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
             if engine.server is not None and engine.server.ready.is_set():
                 return ""
             for failure in engine.fleet.faults:
-                if failure.duty == "socket":
-                    return engine.get_last_service_error(failure.duty) or failure.message
+                if failure.service == "socket":
+                    return engine.get_last_service_error(failure.service) or failure.message
             await wait_for_any_event(changed, stop, engine.serving)
     return ""
 

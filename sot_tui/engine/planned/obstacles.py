@@ -47,7 +47,7 @@ def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]
     if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
         yield PlanWarning(REFUSAL, "The address book is unreadable, so no agent can start", "Run sot-tui doctor")
     for fault in fleet.faults:
-        if fault.duty in {"rows", "prompts", "checks", "continuing"}:
+        if fault.service in {"rows", "prompts", "checks", "continuing"}:
             yield PlanWarning(
                 REFUSAL, f"Tasks may fail to start or to be checked: {fault.message}", "Run sot-tui doctor"
             )

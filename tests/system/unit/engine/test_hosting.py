@@ -348,10 +348,10 @@ async def test_log_lines_are_written_later_if_the_file_cannot_be_written(comm_ho
     own.parent.mkdir(mode=0o700)
     own.write_text("in the way")
     async with engine(home) as one:
-        await eventually(lambda: [fault for fault in one.fleet.faults if fault.duty == "log"], "the fault is shown")
+        await eventually(lambda: [fault for fault in one.fleet.faults if fault.service == "log"], "the fault is shown")
         await one.run_command(MarkTurnSeen("anna"))
         own.unlink()
-        await eventually(lambda: not [fault for fault in one.fleet.faults if fault.duty == "log"], "it works again")
+        await eventually(lambda: not [fault for fault in one.fleet.faults if fault.service == "log"], "it works again")
         text = (own / "events.log").read_text(encoding="utf-8")
         assert f"started, watching {comm_home}" in text
         assert "marked @anna as seen" in text
@@ -397,7 +397,7 @@ async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(co
     path.write_text("{")
     async with engine(home) as one:
         await looked(one)
-        assert [fault.duty for fault in one.fleet.faults] == ["aside"]
+        assert [fault.service for fault in one.fleet.faults] == ["aside"]
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert not outcome.succeeded
         assert outcome.message.startswith(f"@anna was not snoozed: {path} could not be read: ")

@@ -139,7 +139,7 @@ def test_one_sighting_of_a_brief_write_lock_notifies_nobody() -> None:
 
 def test_lasting_error_keeps_its_start_time_and_goes_when_fixed() -> None:
     fleet = folded(ServiceFailed("watch", "a", 1.0), ServiceFailed("mail", "b", 2.0), ServiceFailed("watch", "c", 3.0))
-    assert [(fault.duty, fault.message, fault.since) for fault in fleet.faults] == [
+    assert [(fault.service, fault.message, fault.since) for fault in fleet.faults] == [
         ("mail", "b", 2.0),
         ("watch", "c", 1.0),
     ]
