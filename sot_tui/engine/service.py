@@ -167,7 +167,7 @@ class Engine:
             user_home=paths.home_folder(environ),
             address_host=names.get_case_preserved_host_name(environ, home.procs),
         )
-        initial = initial._replace(stance=EngineRole.VIEWER, stance_why="the engine has not begun yet")
+        initial = initial._replace(role=EngineRole.VIEWER, stance_why="the engine has not begun yet")
         if last is not None:
             initial = initial._replace(**{name: getattr(last, name) for name in _INHERITED_FIELDS})
         options = EngineOptions(self._hosting.path, window, reads_git, tick_s, stamp_s)
@@ -204,7 +204,7 @@ class Engine:
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
         await self._try_to_become_main_engine()
-        if self.fleet.stance is EngineRole.VIEWER:
+        if self.fleet.role is EngineRole.VIEWER:
             self._services.start("host", self._wait_to_become_main_engine)
         self._services.start("turns", self.core.turns.run)
         return self
@@ -316,7 +316,7 @@ class Engine:
 
         Once that succeeds, the services that write are started in this process.
         """
-        while self.fleet.stance is EngineRole.VIEWER:
+        while self.fleet.role is EngineRole.VIEWER:
             await asyncio.sleep(TAKE_OVER_RETRY_SECS)
             await self._try_to_become_main_engine()
             mark_healthy()

@@ -479,6 +479,7 @@ class Absence(NamedTuple):
     until: float = 0.0
 
 
+@json_keys(role="stance")
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
@@ -502,7 +503,7 @@ class Fleet(NamedTuple):
 
     Released windows read them under this name.
     """
-    stance: EngineRole = EngineRole.HOST
+    role: EngineRole = EngineRole.HOST
     """The engine's role. Released windows read it under this name; code usually asks `is_host`."""
     stance_why: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
@@ -577,7 +578,7 @@ class Fleet(NamedTuple):
     @property
     def is_host(self) -> bool:
         """Whether this engine runs the services and may write."""
-        return self.stance is EngineRole.HOST
+        return self.role is EngineRole.HOST
 
     def get_mail(self, handle: str) -> InboxSummary:
         """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""

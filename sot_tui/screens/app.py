@@ -215,8 +215,8 @@ class SotApp(PatchedApp):
 
     def _load_drafts(self) -> None:
         """Load the unsent drafts at startup, and again when the engine switches between read-only and writing."""
-        if self.window_state.fleet.stance is not self._drafts_loaded_as:
-            self._drafts_loaded_as = self.window_state.fleet.stance
+        if self.window_state.fleet.role is not self._drafts_loaded_as:
+            self._drafts_loaded_as = self.window_state.fleet.role
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
 
     async def _reload_drafts(self, machine: str = "") -> None:

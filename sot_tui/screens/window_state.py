@@ -368,7 +368,7 @@ class WindowState(_PerMachineState):
         """Write the unsaved marks in order, then read the file. After an error, they stay queued for the next call."""
         while True:
             while self._unsaved:
-                if self.local_machine_state.fleet.stance is EngineRole.READ_ONLY:
+                if self.local_machine_state.fleet.role is EngineRole.READ_ONLY:
                     return
                 oldest = self._unsaved[0]
                 error = await asyncio.to_thread(file.update_preferences, oldest.key, oldest.values)

@@ -165,7 +165,7 @@ async def test_continue_reaches_every_agent_that_the_login_stopped(engine, monke
 
 async def test_key_continues_all_after_a_new_login():
     async with open_scene({"other": "o"}) as one:
-        one.engine.show(start_tasks(LOGGED_OUT, LOGGED_OUT)[0]._replace(stance=one.engine.fleet.stance))
+        one.engine.show(start_tasks(LOGGED_OUT, LOGGED_OUT)[0]._replace(role=one.engine.fleet.role))
         await one.until(lambda: one.lines.line_keys and "other-box" not in one.lines.line_keys)
         await press(one, "C")
         assert one.engine.commands_of_type(ContinueStoppedAgents) == [ContinueStoppedAgents()]

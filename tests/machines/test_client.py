@@ -48,7 +48,7 @@ async def test_client_with_a_cut_link_keeps_the_agents_refuses_commands_and_reco
         viewer = await client.open_viewer(row)
         atlas.disconnect()
         await eventually(lambda: "No route to host" in client.status.reason)
-        assert (client.status.state, client.fleet.stance) == (ConnectionState.LOST, EngineRole.VIEWER)
+        assert (client.status.state, client.fleet.role) == (ConnectionState.LOST, EngineRole.VIEWER)
         assert row in client.fleet.rows
         assert viewer.close_reason
         refused = await client.run_command(SetAwayMode(away=True))
@@ -58,6 +58,6 @@ async def test_client_with_a_cut_link_keeps_the_agents_refuses_commands_and_reco
         client.reconnect_now()
         await eventually(lambda: client.status.is_connected)
         assert not client.fleet.away
-        assert client.fleet.stance is EngineRole.HOST
+        assert client.fleet.role is EngineRole.HOST
         assert ConnectionState.LOST in states
         assert states[-1] is ConnectionState.CONNECTED

@@ -108,7 +108,7 @@ async def test_read_only_or_agent_run_dashboard_changes_and_types_nothing_remote
         refusals = [await viewer.send_keys([KeyPress("y")]), await viewer.paste("y")]
         await viewer.close()
         assert all(refusals)
-        assert (client.fleet.stance is EngineRole.READ_ONLY) == ("readonly" in options)
+        assert (client.fleet.role is EngineRole.READ_ONLY) == ("readonly" in options)
     assert not far.list_requests("tui.do") + far.list_requests("tui.window")
 
 
@@ -156,7 +156,7 @@ async def test_broken_link_closes_the_terminal_and_the_machine_is_not_shown_as_l
         viewer = await client.open_viewer("api")
         stances = []
         changed = asyncio.Event()
-        client.subscribe_to_changes(lambda: (stances.append(client.fleet.stance), changed.set()))
+        client.subscribe_to_changes(lambda: (stances.append(client.fleet.role), changed.set()))
         far.links[0].abort(HOSTILE)
         await changed.wait()
         was_closed = viewer.closed.is_set()

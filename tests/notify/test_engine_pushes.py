@@ -475,7 +475,7 @@ async def test_read_only_engine_also_shows_the_decisions(comm_home: Path) -> Non
     base = settings.notify_state_dir(os.environ)
     async with Engine(home, environ(None), read_only_reason="it may not", tick_s=0.1) as one:
         await eventually(one.core.get(NotificationServices).following_decisions.is_set, "the first look at the log")
-        assert one.fleet.stance is not EngineRole.HOST
+        assert one.fleet.role is not EngineRole.HOST
         notice = PushNotification("T", "b", "info")
         assert decision_log.log_engine_push_result(
             home, base, engine_pushes.MAIL, notice, PushSendResult(delivered=True)

@@ -59,17 +59,17 @@ async def test_pushed_branch_is_looked_up_once_by_the_host_and_again_after_a_fai
     hub.error = gh.OFFLINE
     assert await is_due_after_status()
     await poller._poll_pull_requests_of_clone(CHECKOUT.common)
-    core.update_fleet(stance=EngineRole.READ_ONLY)
+    core.update_fleet(role=EngineRole.READ_ONLY)
     before = poller._tracker.cache.fingerprint()
     poller._queue_pull_request_lookup("/", GitSnapshot(0, work_tree=CHECKOUT))
     await poller._match_folders_to_pull_requests()
     assert poller._tracker.cache.fingerprint() == before
-    core.update_fleet(stance=EngineRole.HOST)
+    core.update_fleet(role=EngineRole.HOST)
     assert not await is_due_after_status()
     assert await is_due_after_status(seconds=60)
-    core.update_fleet(stance=EngineRole.READ_ONLY)
+    core.update_fleet(role=EngineRole.READ_ONLY)
     assert not await is_due_after_status()
-    core.update_fleet(stance=EngineRole.HOST)
+    core.update_fleet(role=EngineRole.HOST)
     hub.error = ""
     await poller._poll_pull_requests_of_clone(CHECKOUT.common)
     assert not await is_due_after_status(seconds=60)

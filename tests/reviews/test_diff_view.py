@@ -143,7 +143,7 @@ async def test_review_that_can_read_nothing_says_so_and_marks_nothing_as_seen(re
 
 @pytest.mark.parametrize(("role", "writes"), [(EngineRole.HOST, 1), (EngineRole.READ_ONLY, 0)])
 async def test_review_opens_on_all_changes_for_a_finding_and_writes_only_if_it_may(review, role, writes):
-    review.scene.show(review.scene.fleet._replace(stance=role))
+    review.scene.show(review.scene.fleet._replace(role=role))
     review.scene.answers[LoadReview] = SavedCodeReview((FINDING._replace(blob=""),))
     screen = await Screen(review).open()
     assert (screen.loader.range, len(screen.seen), len(list_saved(review.scene))) == (

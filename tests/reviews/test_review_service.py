@@ -33,9 +33,9 @@ async def test_comments_of_a_removed_worktree_are_deleted_only_once_they_are_a_d
     store.save_comment(ReviewComment("2", text="Delivered", sent="p1"))
     await service._end_review(store)
     replace_worktree(folder)
-    core.update_fleet(stance=EngineRole.READ_ONLY)
+    core.update_fleet(role=EngineRole.READ_ONLY)
     assert (await service.load_review(folder)).comments == ()
-    core.update_fleet(stance=EngineRole.HOST)
+    core.update_fleet(role=EngineRole.HOST)
     save_draft.return_value = "disk full"
     with pytest.raises(RefusedError, match="could not be saved"):
         await service.load_review(folder)

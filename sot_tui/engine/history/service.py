@@ -229,7 +229,7 @@ async def _search_conversations(context: CommandContext, command: SearchConversa
         archive = TranscriptArchive(
             context.home, await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
         )
-        may_index = command.may_index and context.core.fleet.stance is not EngineRole.READ_ONLY
+        may_index = command.may_index and context.core.fleet.role is not EngineRole.READ_ONLY
         context.get(HistoryService).start_search(archive, replace(command, may_index=may_index))
     return await context.get(HistoryService).fetch_search_results(command.search_id, max(0, command.offset))
 

@@ -200,7 +200,7 @@ class EngineProvider:
 
 
 def _is_read_only_engine(engine: Engine) -> bool:
-    return engine.fleet.stance is EngineRole.VIEWER
+    return engine.fleet.role is EngineRole.VIEWER
 
 
 def _can_other_dashboard_take_over(engine: Engine) -> bool:

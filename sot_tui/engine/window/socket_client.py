@@ -305,7 +305,7 @@ class EngineSocketClient(WindowClient):
         if self._own_warnings:
             fleet = fleet._replace(faults=fleet.faults + self._own_warnings)
         if why_read_only is not None:
-            fleet = fleet._replace(stance=EngineRole.VIEWER, stance_why=why_read_only)
+            fleet = fleet._replace(role=EngineRole.VIEWER, stance_why=why_read_only)
         self.fleet = fleet
         if (fleet.revision, fleet.stance_why) != (before.revision, before.stance_why):
             for changed in tuple(self._listeners):

@@ -46,7 +46,7 @@ class ConversationHistoryScreen(HistoryBrowser):
         # one.
         previous_id = self._search_id
         self._search_id = os.urandom(8).hex()
-        may_index = self.window_state.fleet.stance is not EngineRole.READ_ONLY
+        may_index = self.window_state.fleet.role is not EngineRole.READ_ONLY
         search = SearchConversations(
             search_id=self._search_id,
             terms=terms,

@@ -80,7 +80,7 @@ async def test_window_reports_that_its_engine_ended_and_takes_over_as_host(comm_
                 await first.close()
                 await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
                 await opened.until(lambda: not banners[-1] and not opened.widget_text("#role-banner"), "it hosts")
-                assert second.fleet.stance is EngineRole.HOST
+                assert second.fleet.role is EngineRole.HOST
                 await opened.click_line("ready")
                 await opened.until(lambda: "done" not in entry(home, "ready"), "and writes")
 

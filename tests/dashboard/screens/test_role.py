@@ -120,7 +120,7 @@ async def test_second_dashboard_visibly_takes_over_when_the_first_ends(comm_home
             await opened.until(lambda: opened.widget_text("#message") == why)
             await first.__aexit__(None, None, None)
             ended = True
-            await opened.until(lambda: opened.fleet.stance is EngineRole.HOST, "it takes over")
+            await opened.until(lambda: opened.fleet.role is EngineRole.HOST, "it takes over")
             await opened.until(lambda: not opened.widget_text("#role-banner"), "and says no more that it only looks")
             await opened.pilot.press("d")
             await opened.until(lambda: "done" not in entry(home, "ready"), "it writes")

@@ -193,7 +193,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         await one.until(lambda: screen.message_for_key("1") or window.last_outcome.message == older.error)
 
         assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
-        engine.fleet = engine.fleet._replace(stance=EngineRole.VIEWER)
+        engine.fleet = engine.fleet._replace(role=EngineRole.VIEWER)
         await load(MessagePage(ME))
         assert not engine.commands_of_type(ReadInbox)[-1].poll
 

@@ -218,7 +218,7 @@ async def test_reply_that_quotes_an_open_question_answers_it(engine, monkeypatch
 
 async def test_no_cursor_can_be_moved_while_another_engine_is_the_host(engine, mail):
     mail.deliver(ME)
-    engine.core.fleet = engine.core.fleet._replace(stance=EngineRole.VIEWER)
+    engine.core.fleet = engine.core.fleet._replace(role=EngineRole.VIEWER)
     page = await engine.run_command(POLL)
     assert (page.total, page.batch) == (1, 0)
 

@@ -34,7 +34,7 @@ async def test_scan_reports_a_lock_that_stays_held_as_stuck(scene):
 
 async def test_read_only_watch_waits_for_a_missing_comm_home(scene):
     shutil.rmtree(scene.home.path)
-    scanner = scene.make_core(make_fleet(stance=EngineRole.READ_ONLY)).get(MessageFolderScanner)
+    scanner = scene.make_core(make_fleet(role=EngineRole.READ_ONLY)).get(MessageFolderScanner)
     scanner.first_scan_done.set()
     async with running(scanner.watch_for_file_changes) as watching:
         await asyncio.sleep(5)

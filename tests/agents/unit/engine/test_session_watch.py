@@ -71,7 +71,7 @@ async def test_open_server_request_is_listed_and_the_connection_ends_with_the_se
 @pytest.mark.parametrize(("role", "count"), [(EngineRole.HOST, 1), (EngineRole.READ_ONLY, 0)])
 async def test_only_the_main_engine_lists_a_plan_that_awaits_approval(scene, scanner, role, count):
     log = scene.write("log", {"payload": {"type": "item_completed", "item": {"type": "Plan", "text": "Step 1"}}})
-    core = scene.make_core(make_fleet(stance=role))
+    core = scene.make_core(make_fleet(role=role))
     scanner.sessions = [IDLE._replace(finished=NOW, transcript=str(log))]
     async with running(watch(core).run):
         await asyncio.sleep(0.05)
@@ -94,7 +94,7 @@ async def test_conversation_is_not_stored_for_a_terminal_that_does_not_own_it(
 ):
     folder = paths.row_folder(scene.environ, "r")
     conversations.store_conversation_id(scene.home, folder, agent, stored)
-    watcher = watch(scene.make_core(make_fleet(make_row(agent=agent), stance=role)))
+    watcher = watch(scene.make_core(make_fleet(make_row(agent=agent), role=role)))
     async with running(watcher.run):
         for kind, name, pid in seen:
             scanner.sessions = [Session(kind, name, pid=pid, row="r")]

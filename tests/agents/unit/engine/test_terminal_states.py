@@ -283,8 +283,8 @@ async def test_no_terminal_is_run_if_the_machine_has_no_name(scene):
 
 @pytest.mark.parametrize(("answer", "role"), [(None, EngineRole.VIEWER), ((), EngineRole.HOST)])
 async def test_terminals_stay_if_the_list_from_the_daemon_is_missing_or_outdated(scene, monkeypatch, answer, role):
-    core = scene.make_core(make_fleet(make_row(), stance=EngineRole.VIEWER))
-    monkeypatch.setattr(scan, "fetch_terminals_from_daemon", lambda *_: core.update_fleet(stance=role) or answer)
+    core = scene.make_core(make_fleet(make_row(), role=EngineRole.VIEWER))
+    monkeypatch.setattr(scan, "fetch_terminals_from_daemon", lambda *_: core.update_fleet(role=role) or answer)
     async with running(core.get(services.TerminalServices).poll_daemon_terminals):
         await asyncio.sleep(1)
     assert list(core.fleet.rows) == ["r"]

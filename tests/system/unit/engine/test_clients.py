@@ -273,9 +273,9 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
     engine = engine_at(home)
     async with engine:
         client = await served(home, engine, pool)
-        assert client.fleet.stance is EngineRole.HOST
+        assert client.fleet.role is EngineRole.HOST
     await eventually(client.lost.is_set, "it is told")
-    assert (client.fleet.stance, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
+    assert (client.fleet.role, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
     assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
     assert refused == CommandOutcome(succeeded=False, message="FAILED -> @anna: the engine is gone; nothing was sent")
@@ -347,7 +347,7 @@ async def test_window_warns_until_a_silent_engine_answers(comm_home, pool, monke
         at.client._writer.transport.pause_reading()
         await eventually(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
         at.client._writer.transport.resume_reading()
-        await eventually(lambda: at.client.fleet.stance is EngineRole.HOST, "its end")
+        await eventually(lambda: at.client.fleet.role is EngineRole.HOST, "its end")
 
 
 async def test_window_whose_process_is_not_the_users_is_refused(comm_home: Path, pool: GrowingThreadPool) -> None:

@@ -97,7 +97,7 @@ async def test_watcher_never_sleeps_if_watchfiles_polls(tmp_path, steps, monkeyp
 async def test_recreated_sessions_folder_is_watched_again(comm_home, steps):
     folder = Path.home() / ".claude/sessions"
     folder.mkdir(parents=True)
-    core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(stance=EngineRole.VIEWER))
+    core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(role=EngineRole.VIEWER))
     task = asyncio.create_task(
         SessionWatcher(
             core, PendingRequests(core), "", 900, TerminalDialogController(core.home.clock), lambda: None

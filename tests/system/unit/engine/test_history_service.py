@@ -58,7 +58,7 @@ async def test_stopped_search_is_incomplete_and_a_read_only_one_writes_no_index(
         return ()
 
     monkeypatch.setattr(history.search, "search_conversations", stop)
-    core.update_fleet(stance=stance)
+    core.update_fleet(role=stance)
     assert "interrupted" in (await search(core)).error
     assert indexed == [stance is EngineRole.HOST]
 

@@ -66,7 +66,7 @@ async def test_user_is_joined_once_if_a_scan_read_the_registry_just_before_the_j
 async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with connect(home) as first, connect(home) as second:
-        assert (first.fleet.stance, second.fleet.stance) == (EngineRole.HOST, EngineRole.HOST)
+        assert (first.fleet.role, second.fleet.role) == (EngineRole.HOST, EngineRole.HOST)
         await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
         assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
         assert "done" not in entry(home, "anna")
@@ -148,12 +148,12 @@ async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_comma
         async with connect(home) as second, connect(home) as third:
             await eventually(lambda: third.fleet.operator in third.fleet.agents, "the join")
             leaving = asyncio.create_task(stack.aclose())
-            await eventually(lambda: EngineRole.VIEWER in {second.fleet.stance, third.fleet.stance}, "they notice")
-            noticed = second if second.fleet.stance is EngineRole.VIEWER else third
+            await eventually(lambda: EngineRole.VIEWER in {second.fleet.role, third.fleet.role}, "they notice")
+            noticed = second if second.fleet.role is EngineRole.VIEWER else third
             assert (await noticed.run_command(MarkTurnSeen("anna"))).succeeded
             await leaving
             for one in (second, third):
-                await eventually(lambda one=one: one.fleet.stance is EngineRole.HOST, "it goes on")  # type: ignore[misc]
+                await eventually(lambda one=one: one.fleet.role is EngineRole.HOST, "it goes on")  # type: ignore[misc]
             await eventually(lambda: not third.fleet.agents["anna"].done, "one engine for both")
             assert not first.parting_message
 
@@ -165,7 +165,7 @@ async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(co
         await stack.enter_async_context(connect(home))
         async with connect(other) as second:
             await eventually(lambda: second.fleet.stance_why, "its reason")
-            assert second.fleet.stance is EngineRole.VIEWER
+            assert second.fleet.role is EngineRole.VIEWER
             why = second.fleet.stance_why
             assert why.startswith(f"the dashboard of pid {os.getpid()} hosts {home.path} and serves no window here: ")
             assert "XDG_STATE_HOME" in why
@@ -173,7 +173,7 @@ async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(co
             refused = await second.run_command(MarkTurnSeen("bob"))
             assert refused == CommandOutcome(succeeded=False, message=f"{why}; nothing was written")
             await stack.aclose()
-            await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("bob"))).succeeded
 
 
@@ -190,13 +190,13 @@ async def test_connection_is_read_only_until_somebody_serves_the_held_lock(
             one.fleet.stance_why
         )
         daemon_lock.release_daemon_lock(home, held)
-        await eventually(lambda: one.fleet.stance is EngineRole.HOST, "it takes over")
+        await eventually(lambda: one.fleet.role is EngineRole.HOST, "it takes over")
 
 
 async def test_read_only_connection_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with EngineConnection(home, environ(), readonly=True) as one:
-        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY_REQUESTED)
+        assert (one.fleet.role, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY_REQUESTED)
         assert not os.path.exists(paths.daemon_lock_path(environ()))
 
 
@@ -245,7 +245,7 @@ async def test_daemon_takes_over_running_rows_before_the_exit_message_says_so(co
     assert os.getsid(int(pid)) == int(pid)
     if not ancestry.explain_why_process_is_not_user(home, os.getpid()):  # the daemon asks who this test is
         async with connect(home) as again:
-            await eventually(lambda: again.fleet.stance is EngineRole.HOST, "a window of the daemon's")
+            await eventually(lambda: again.fleet.role is EngineRole.HOST, "a window of the daemon's")
             await eventually(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
 
 
@@ -261,7 +261,7 @@ async def test_another_open_window_takes_over_on_exit_and_no_daemon_starts(comm_
             await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
             await stack.aclose()
             assert not first.parting_message
-            await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
             assert daemon_lock.read_last_lock_holder(home, environ()).process_kind == "dashboard"
             monkeypatch.setattr(DaemonHandover, "start_daemon_if_needed", _nothing)  # its own end is another test's
 

@@ -88,7 +88,7 @@ async def looked(one: Engine) -> None:
 async def test_first_engine_hosts_and_its_lock_is_under_the_state_root(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     async with engine(home) as first:
-        assert (first.fleet.stance, first.fleet.stance_why) == (EngineRole.HOST, "")
+        assert (first.fleet.role, first.fleet.stance_why) == (EngineRole.HOST, "")
         await eventually(joined(first), "the join")
         assert os.path.exists(paths.daemon_lock_path(environ()))
         assert not (comm_home / "daemon.lock").exists()
@@ -103,14 +103,14 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
         first = await stack.enter_async_context(engine(home))
         await eventually(joined(first), "the join")
         async with engine(home) as second:
-            assert (second.fleet.stance, second.fleet.stance_why) == (EngineRole.VIEWER, why)
+            assert (second.fleet.role, second.fleet.stance_why) == (EngineRole.VIEWER, why)
             assert second.fleet.operator == "operator-box"
             put_entries(comm_home, bob={"state": "working"})
             await eventually(lambda: "bob" in second.fleet.agents, "it is live")
             refused = await second.run_command(MarkTurnSeen("anna"))
             assert refused == CommandOutcome(succeeded=False, message=f"{why}; nothing was written")
             await stack.aclose()
-            await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+            await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
             await eventually(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [
@@ -136,7 +136,7 @@ async def test_engine_takes_over_from_a_killed_host(comm_home: Path) -> None:
         assert f"pid {holder.pid} hosts" in second.fleet.stance_why
         holder.kill()
         await holder.communicate()
-        await eventually(lambda: second.fleet.stance is EngineRole.HOST, "it takes over")
+        await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
         await eventually(joined(second), "the join")
 
 
@@ -166,7 +166,7 @@ async def test_read_only_engine_changes_no_byte_anywhere(comm_home: Path) -> Non
     before = everything(root)
     async with engine(home, WHY) as one:
         await looked(one)
-        assert (one.fleet.stance, one.fleet.stance_why) == (EngineRole.READ_ONLY, WHY)
+        assert (one.fleet.role, one.fleet.stance_why) == (EngineRole.READ_ONLY, WHY)
         assert one.fleet.get_mail("gone").unread == 1
         for command in (
             MarkTurnSeen("anna"),
@@ -200,7 +200,7 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
     home = put_entries(comm_home, anna=DONE)
     (comm_home.parent / "state" / "sot").write_text("in the way")
     async with engine(home) as one:
-        assert one.fleet.stance is EngineRole.READ_ONLY
+        assert one.fleet.role is EngineRole.READ_ONLY
         path = paths.daemon_lock_path(environ())
         assert one.fleet.stance_why == f"this dashboard is read-only: {path} could not be opened: Not a directory"
         await looked(one)
@@ -478,7 +478,7 @@ async def test_engine_hosts_nothing_until_another_daemon_on_the_socket_ends(
     async with AsyncExitStack() as stack:
         peer = stack.enter_context(ScriptedDaemon(path, {"version.query": said}))
         async with engine(home) as one:
-            assert one.fleet.stance is EngineRole.VIEWER
+            assert one.fleet.role is EngineRole.VIEWER
             words = f"another daemon (sotd 0.6.6) serves {path}; this one is read-only until it ends"
             assert one.fleet.stance_why == words
             assert (
@@ -487,7 +487,7 @@ async def test_engine_hosts_nothing_until_another_daemon_on_the_socket_ends(
             assert peer.ops() == ["version.query"]
             await stack.aclose()
             path.unlink()
-            await eventually(lambda: one.fleet.stance is EngineRole.HOST, "the duties are taken over")
+            await eventually(lambda: one.fleet.role is EngineRole.HOST, "the duties are taken over")
             await eventually(one.serving.is_set, "it is asked at the socket")
 
 
@@ -500,7 +500,7 @@ async def test_engine_says_how_to_separate_from_one_of_another_state_root_on_its
         await eventually(first.serving.is_set, "it is asked at the socket")
         apart = {**environ(), "XDG_STATE_HOME": str(tmp_path)}
         async with Engine(home, apart, tick_s=0.1) as second:
-            assert second.fleet.stance is EngineRole.VIEWER
+            assert second.fleet.role is EngineRole.VIEWER
             assert second.fleet.stance_why == (
                 f"another daemon (sot-tui {about.get_package_version()}) serves "
                 f"{first.server.config.path if first.server else ''} "

@@ -44,7 +44,7 @@ def start_session():
 @asynccontextmanager
 async def watching(comm_home, tick_s):
     """Yield a running session watcher and its engine core."""
-    core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(stance=EngineRole.VIEWER))
+    core = EngineCore(CommHome(str(comm_home)), os.environ, Fleet(role=EngineRole.VIEWER))
     dialogs = TerminalDialogController(core.home.clock)
     watcher = session_watch.SessionWatcher(core, PendingRequests(core), "", tick_s, dialogs, lambda: None)
     task = asyncio.create_task(watcher.run(lambda: None))

@@ -323,7 +323,7 @@ async def test_hosting_engine_serves_its_fleet_and_announces_changes(home: CommH
                     await caller.event("tui.changed")
             assert said["revision"] <= engine.fleet.revision
             assert (said["home"], said["host"], said["operator"]) == (home.path, "box", "operator-box")
-            assert engine.fleet.stance is EngineRole.HOST
+            assert engine.fleet.role is EngineRole.HOST
         path = engine.server.config.path
     assert not os.path.exists(path)
 
