@@ -76,7 +76,7 @@ class CommandContext:
         handler = HANDLERS[type(command)]
         try:
             if command.needs_write_access() and not self.core.fleet.is_host:
-                result = command.build_refusal(self.core.fleet.stance_why)
+                result = command.build_refusal(self.core.fleet.read_only_reason)
             else:
                 result = await handler.run(self, command)
         except EngineUnavailable as error:

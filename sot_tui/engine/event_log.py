@@ -83,7 +83,7 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
             return _describe_registry_read(before, event)
         case RegistryLockInspected():
             return _describe_registry_lock_change(before, after)
-        case EngineRoleDecided(role, reason) if (role, reason) != (before.role, before.stance_why):
+        case EngineRoleDecided(role, reason) if (role, reason) != (before.role, before.read_only_reason):
             return EventLogLineContent(EventTopic.ENGINE, reason or f"started, watching {after.home}")
         case _:
             return None

@@ -146,7 +146,7 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
         case ServiceRecovered(service):
             after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.service != service))
         case EngineRoleDecided(role, reason):
-            after = fleet._replace(role=role, stance_why=reason)
+            after = fleet._replace(role=role, read_only_reason=reason)
         case LogOnlyEvent():
             return fleet
         case _:

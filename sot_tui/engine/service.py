@@ -167,7 +167,7 @@ class Engine:
             user_home=paths.home_folder(environ),
             address_host=names.get_case_preserved_host_name(environ, home.procs),
         )
-        initial = initial._replace(role=EngineRole.VIEWER, stance_why="the engine has not begun yet")
+        initial = initial._replace(role=EngineRole.VIEWER, read_only_reason="the engine has not begun yet")
         if last is not None:
             initial = initial._replace(**{name: getattr(last, name) for name in _INHERITED_FIELDS})
         options = EngineOptions(self._hosting.path, window, reads_git, tick_s, stamp_s)

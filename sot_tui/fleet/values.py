@@ -479,7 +479,7 @@ class Absence(NamedTuple):
     until: float = 0.0
 
 
-@json_keys(role="stance")
+@json_keys(role="stance", read_only_reason="stance_why")
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
@@ -505,7 +505,7 @@ class Fleet(NamedTuple):
     """
     role: EngineRole = EngineRole.HOST
     """The engine's role. Released windows read it under this name; code usually asks `is_host`."""
-    stance_why: str = ""
+    read_only_reason: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
     events: int = 0
     """The number of events logged so far."""

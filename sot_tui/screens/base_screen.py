@@ -185,7 +185,7 @@ class BaseScreen(PatchedScreen[T]):
         """Return one sentence on why an action is not possible now, or an empty string if it is."""
         fleet = self.window_state.fleet
         if actions.find_action(self.KEY_CONTEXT, name).writes and not fleet.is_host:
-            return fleet.stance_why
+            return fleet.read_only_reason
         if name == "clear_lock" and fleet.lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
             return "The address book is not locked"
         return ""

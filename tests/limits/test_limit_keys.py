@@ -12,7 +12,7 @@ from tests.support.screens.real_engine import OpenDashboard
 
 @pytest.mark.parametrize("key", ["C", "U"])
 async def test_limit_key_in_a_read_only_window_says_so_and_asks_nothing(key):
-    client = FakeClient(fleet(rows=fleet_of(HIT, HIT).rows, role=EngineRole.READ_ONLY, stance_why="Only looking"))
+    client = FakeClient(fleet(rows=fleet_of(HIT, HIT).rows, role=EngineRole.READ_ONLY, read_only_reason="Only looking"))
     app = SotApp(client)
     async with app.run_test(size=(50, 20)) as pilot:
         opened = OpenDashboard(None, client, app, pilot)

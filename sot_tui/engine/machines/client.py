@@ -93,7 +93,7 @@ class RemoteEngineClient:
         self._why_not_user = why_not_user
         self.machine = machine
         self.status = MachineStatus(ConnectionState.CONNECTING, home.clock.now())
-        self.fleet = Fleet(role=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())
+        self.fleet = Fleet(role=EngineRole.VIEWER, read_only_reason=self._explain_why_not_connected())
         """The last known state. It is read-only while the machine is not connected, and says why."""
         self._received = Fleet()
         """The fleet as the daemon sent it, before its role and revision are adjusted for `fleet`."""
@@ -254,9 +254,9 @@ class RemoteEngineClient:
         """
         fleet = self._received
         if not self.status.is_connected:
-            fleet = self.fleet._replace(role=EngineRole.VIEWER, stance_why=self._explain_why_not_connected())
+            fleet = self.fleet._replace(role=EngineRole.VIEWER, read_only_reason=self._explain_why_not_connected())
         elif self._readonly:
-            fleet = fleet._replace(role=EngineRole.READ_ONLY, stance_why=_READ_ONLY)
+            fleet = fleet._replace(role=EngineRole.READ_ONLY, read_only_reason=_READ_ONLY)
         revision = self.fleet.revision + 1 if notify else self.fleet.revision
         self.fleet = fleet._replace(revision=revision)
         if notify:

@@ -83,7 +83,7 @@ class TerminalServices:
     def require_rows(self) -> RowManager:
         """Return the manager of the terminals, for a command. Raises EngineUnavailable if it is not running."""
         if self.rows is None:
-            raise EngineUnavailable(self._core.fleet.stance_why or "the agents on this machine are not known yet")
+            raise EngineUnavailable(self._core.fleet.read_only_reason or "the agents on this machine are not known yet")
         return self.rows
 
     async def supervise(self, mark_healthy: Callable[[], None]) -> None:

@@ -305,8 +305,8 @@ class EngineSocketClient(WindowClient):
         if self._own_warnings:
             fleet = fleet._replace(faults=fleet.faults + self._own_warnings)
         if why_read_only is not None:
-            fleet = fleet._replace(role=EngineRole.VIEWER, stance_why=why_read_only)
+            fleet = fleet._replace(role=EngineRole.VIEWER, read_only_reason=why_read_only)
         self.fleet = fleet
-        if (fleet.revision, fleet.stance_why) != (before.revision, before.stance_why):
+        if (fleet.revision, fleet.read_only_reason) != (before.revision, before.read_only_reason):
             for changed in tuple(self._listeners):
                 changed()

@@ -162,7 +162,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     def _describe_next_recovery_step(self) -> str:
         if self._lock.dead:
-            return self.window_state.fleet.stance_why
+            return self.window_state.fleet.read_only_reason
         return self._lock.recovery or "look again"
 
     # -- actions -------------------------------------------------------------------------------------------------------

@@ -207,7 +207,7 @@ class ActionAvailability:
         if machine.outage:
             return f"{line.caption}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if not fleet.is_host:
-            return f"{line.caption}: {fleet.stance_why}"
+            return f"{line.caption}: {fleet.read_only_reason}"
         if agent.planned:
             return f"{line.caption} has not started; remove planned tasks on their own"
         # An agent in one of our terminals can be ended. Of the others, only a dead one's registration can be removed.

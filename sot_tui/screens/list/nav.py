@@ -182,7 +182,7 @@ class AgentListScreen(BaseScreen[None]):
             and find_action(self.KEY_CONTEXT, name).writes
             and not (name == "end" and self.selection.marked_entries)
         ):
-            return f"{machine.machine}: {machine.fleet.stance_why}"
+            return f"{machine.machine}: {machine.fleet.read_only_reason}"
         return super().explain_why_action_unavailable(name) or self._availability.explain_why_action_unavailable(name)
 
     def should_show_key_hint(self, name: str) -> bool:

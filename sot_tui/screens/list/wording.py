@@ -298,7 +298,7 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
 def format_read_only_or_away_banner(fleet: Fleet) -> Content:
     """Return the banner that says why this window is read-only, or that the user is away."""
     if not fleet.is_host:
-        return show.make_sanitized_content(fleet.stance_why)
+        return show.make_sanitized_content(fleet.read_only_reason)
     return (
         show.fill_markup_template("You are [b]away[/]. Press [b]$key[/] when you are back", key=key_label_for("away"))
         if fleet.away

@@ -449,7 +449,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     def _describe_warning(self) -> str:
         """Return what the user should know before confirming, or ""."""
-        read_only_reason = self.window_state.fleet.stance_why
+        read_only_reason = self.window_state.fleet.read_only_reason
         if read_only_reason:
             return read_only_reason
         unsent = sum(preview.unsent_comments for preview in self._proposal.previews)

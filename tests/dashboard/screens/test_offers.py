@@ -30,7 +30,7 @@ def says(pilot: Pilot[None], selector: str) -> str:
 
 @pytest.mark.parametrize("stance", [EngineRole.READ_ONLY, EngineRole.VIEWER])
 async def test_no_writing_key_is_shown_if_nothing_may_be_written(stance: EngineRole) -> None:
-    app = SotApp(FakeClient(fleet(role=stance, stance_why="it only looks")))
+    app = SotApp(FakeClient(fleet(role=stance, read_only_reason="it only looks")))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
         assert " messages" in offered(pilot)

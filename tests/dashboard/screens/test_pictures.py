@@ -41,7 +41,7 @@ BROKEN = RegistryReadResult(
 GONE = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, None, True, "there is no message folder at /home/me/.sot-comm", no_home=True
 )
-READ_ONLY = fleet(role=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+READ_ONLY = fleet(role=EngineRole.READ_ONLY, read_only_reason="this dashboard was opened read-only (--readonly)")
 
 STATES = {
     "list-ansi": ("M", "j", LOCKED),

@@ -43,7 +43,7 @@ def change_row(scene, name, **fields):
 
 
 def make_read_only(scene):
-    change(scene, role=EngineRole.READ_ONLY, stance_why="it is read-only")
+    change(scene, role=EngineRole.READ_ONLY, read_only_reason="it is read-only")
 
 
 class _View(SimpleNamespace):

@@ -122,7 +122,7 @@ async def test_read_only_screens_show_everything_at_the_right_place_and_start_no
     write_transcript(
         comm_home.parent / "home", "codex", "/[b]p", long, time.time() + 86400, second=f"{long}[b]ox\x1b here\n{long}"
     )
-    app = SotApp(FakeClient(fleet(role=EngineRole.READ_ONLY, stance_why="It is read-only")))
+    app = SotApp(FakeClient(fleet(role=EngineRole.READ_ONLY, read_only_reason="It is read-only")))
     async with app.run_test(size=(50, 20)) as pilot:
         opened = OpenDashboard(None, app.window_state.client, app, pilot)
         await look_for(opened, "ox")

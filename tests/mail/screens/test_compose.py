@@ -358,7 +358,7 @@ async def test_overlong_paste_says_that_its_end_is_missing(comm_home: Path, long
 
 @pytest.mark.parametrize("key", ["r", "c", "b"])
 async def test_read_only_dashboard_refuses_to_write_and_says_why(key: str) -> None:
-    looks = fleet(role=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+    looks = fleet(role=EngineRole.READ_ONLY, read_only_reason="this dashboard was opened read-only (--readonly)")
     client = FakeClient(looks)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:

@@ -105,7 +105,7 @@ PEEK = (
 )
 BROKEN = MessagePage(ME, error=f"the inbox of @{ME} could not be read: Input/output error")
 SOME = BroadcastResult(False, "Broadcast to 8 of 9 agent(s).", failed=(REFUSED,), left=("Old-laptop",), reached=8)
-READ_ONLY = fleet(role=EngineRole.READ_ONLY, stance_why="this dashboard was opened read-only (--readonly)")
+READ_ONLY = fleet(role=EngineRole.READ_ONLY, read_only_reason="this dashboard was opened read-only (--readonly)")
 
 STATES = {
     "inbox": ("SL", "m", ME, "Please look", {}),

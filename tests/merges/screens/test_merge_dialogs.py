@@ -131,7 +131,7 @@ async def test_plan_dialog_queues_nothing_if_the_plan_cannot_run_as_shown(monkey
         await settle(one)
         assert "make test" in one.widget_text("#merge-facts")
         stance = next(role for role in EngineRole if role is not EngineRole.HOST)
-        scene.show(scene.fleet._replace(role=stance, stance_why="Read-only"))
+        scene.show(scene.fleet._replace(role=stance, read_only_reason="Read-only"))
         assert dialog.explain_why_action_unavailable("confirm") == "Read-only"
 
         switched = []

@@ -55,7 +55,10 @@ async def test_unchanged_screen_is_not_requested():
 async def test_read_only_dashboard_types_nothing_and_changes_no_size():
     """`--readonly` hosts nothing, joins nobody, writes nothing."""
     viewer = FakeViewer(b"prompt", (120, 40))
-    async with entered(viewer, "enter", role=EngineRole.READ_ONLY, stance_why="it was opened to look") as (one, view):
+    async with entered(viewer, "enter", role=EngineRole.READ_ONLY, read_only_reason="it was opened to look") as (
+        one,
+        view,
+    ):
         await one.pilot.click(view)
         await press(one, "Z", "i", "x", "enter")
         assert (one.nav.is_typing_into_agent_terminal, viewer.typed, viewer.terminal.snapshot(0.0).columns) == (

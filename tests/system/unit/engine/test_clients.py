@@ -276,7 +276,7 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
         assert client.fleet.role is EngineRole.HOST
     await eventually(client.lost.is_set, "it is told")
     assert (client.fleet.role, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
-    assert client.fleet.stance_why == "the engine is gone; this dashboard takes over, or joins the one that does"
+    assert client.fleet.read_only_reason == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
     assert refused == CommandOutcome(succeeded=False, message="FAILED -> @anna: the engine is gone; nothing was sent")
     assert (await client.run_command(ReadInbox("anna"))).error == "the engine is gone"
@@ -345,7 +345,7 @@ async def test_window_warns_until_a_silent_engine_answers(comm_home, pool, monke
     monkeypatch.setattr(socket_client, "LATE_SECS", 1)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         at.client._writer.transport.pause_reading()
-        await eventually(lambda: "what is shown may be old" in at.client.fleet.stance_why, "the warning")
+        await eventually(lambda: "what is shown may be old" in at.client.fleet.read_only_reason, "the warning")
         at.client._writer.transport.resume_reading()
         await eventually(lambda: at.client.fleet.role is EngineRole.HOST, "its end")
 

@@ -164,9 +164,9 @@ async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(co
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(connect(home))
         async with connect(other) as second:
-            await eventually(lambda: second.fleet.stance_why, "its reason")
+            await eventually(lambda: second.fleet.read_only_reason, "its reason")
             assert second.fleet.role is EngineRole.VIEWER
-            why = second.fleet.stance_why
+            why = second.fleet.read_only_reason
             assert why.startswith(f"the dashboard of pid {os.getpid()} hosts {home.path} and serves no window here: ")
             assert "XDG_STATE_HOME" in why
             await eventually(lambda: "bob" in second.fleet.agents, "it looks at its own")
@@ -185,9 +185,9 @@ async def test_connection_is_read_only_until_somebody_serves_the_held_lock(
     held = daemon_lock.try_acquire_daemon_lock(home, environ(), "daemon")
     assert isinstance(held, daemon_lock.HeldDaemonLock)
     async with connect(home) as one:
-        await eventually(lambda: one.fleet.stance_why, "its reason")
+        await eventually(lambda: one.fleet.read_only_reason, "its reason")
         assert f"the daemon of pid {os.getpid()} hosts and serves no window here: nobody answers at " in (
-            one.fleet.stance_why
+            one.fleet.read_only_reason
         )
         daemon_lock.release_daemon_lock(home, held)
         await eventually(lambda: one.fleet.role is EngineRole.HOST, "it takes over")
@@ -196,7 +196,7 @@ async def test_connection_is_read_only_until_somebody_serves_the_held_lock(
 async def test_read_only_connection_asks_for_no_lock_and_no_engine(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with EngineConnection(home, environ(), readonly=True) as one:
-        assert (one.fleet.role, one.fleet.stance_why) == (EngineRole.READ_ONLY, READ_ONLY_REQUESTED)
+        assert (one.fleet.role, one.fleet.read_only_reason) == (EngineRole.READ_ONLY, READ_ONLY_REQUESTED)
         assert not os.path.exists(paths.daemon_lock_path(environ()))
 
 

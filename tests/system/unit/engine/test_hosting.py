@@ -88,7 +88,7 @@ async def looked(one: Engine) -> None:
 async def test_first_engine_hosts_and_its_lock_is_under_the_state_root(comm_home: Path) -> None:
     home = CommHome(str(comm_home))
     async with engine(home) as first:
-        assert (first.fleet.role, first.fleet.stance_why) == (EngineRole.HOST, "")
+        assert (first.fleet.role, first.fleet.read_only_reason) == (EngineRole.HOST, "")
         await eventually(joined(first), "the join")
         assert os.path.exists(paths.daemon_lock_path(environ()))
         assert not (comm_home / "daemon.lock").exists()
@@ -103,7 +103,7 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
         first = await stack.enter_async_context(engine(home))
         await eventually(joined(first), "the join")
         async with engine(home) as second:
-            assert (second.fleet.role, second.fleet.stance_why) == (EngineRole.VIEWER, why)
+            assert (second.fleet.role, second.fleet.read_only_reason) == (EngineRole.VIEWER, why)
             assert second.fleet.operator == "operator-box"
             put_entries(comm_home, bob={"state": "working"})
             await eventually(lambda: "bob" in second.fleet.agents, "it is live")
@@ -133,7 +133,7 @@ async def test_engine_takes_over_from_a_killed_host(comm_home: Path) -> None:
     assert holder.stdout is not None
     assert (await holder.stdout.readline()).strip() == b"HeldDaemonLock"
     async with engine(home) as second:
-        assert f"pid {holder.pid} hosts" in second.fleet.stance_why
+        assert f"pid {holder.pid} hosts" in second.fleet.read_only_reason
         holder.kill()
         await holder.communicate()
         await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
@@ -166,7 +166,7 @@ async def test_read_only_engine_changes_no_byte_anywhere(comm_home: Path) -> Non
     before = everything(root)
     async with engine(home, WHY) as one:
         await looked(one)
-        assert (one.fleet.role, one.fleet.stance_why) == (EngineRole.READ_ONLY, WHY)
+        assert (one.fleet.role, one.fleet.read_only_reason) == (EngineRole.READ_ONLY, WHY)
         assert one.fleet.get_mail("gone").unread == 1
         for command in (
             MarkTurnSeen("anna"),
@@ -202,7 +202,7 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
     async with engine(home) as one:
         assert one.fleet.role is EngineRole.READ_ONLY
         path = paths.daemon_lock_path(environ())
-        assert one.fleet.stance_why == f"this dashboard is read-only: {path} could not be opened: Not a directory"
+        assert one.fleet.read_only_reason == f"this dashboard is read-only: {path} could not be opened: Not a directory"
         await looked(one)
         assert "operator-box" not in one.fleet.agents
 
@@ -480,7 +480,7 @@ async def test_engine_hosts_nothing_until_another_daemon_on_the_socket_ends(
         async with engine(home) as one:
             assert one.fleet.role is EngineRole.VIEWER
             words = f"another daemon (sotd 0.6.6) serves {path}; this one is read-only until it ends"
-            assert one.fleet.stance_why == words
+            assert one.fleet.read_only_reason == words
             assert (
                 await one.run_command(SendMessage("anna", "x"))
             ).message == f"FAILED -> @anna: {words}; nothing was sent"
@@ -501,7 +501,7 @@ async def test_engine_says_how_to_separate_from_one_of_another_state_root_on_its
         apart = {**environ(), "XDG_STATE_HOME": str(tmp_path)}
         async with Engine(home, apart, tick_s=0.1) as second:
             assert second.fleet.role is EngineRole.VIEWER
-            assert second.fleet.stance_why == (
+            assert second.fleet.read_only_reason == (
                 f"another daemon (sot-tui {about.get_package_version()}) serves "
                 f"{first.server.config.path if first.server else ''} "
                 f"for the message folder {other.path} (give this one an XDG_STATE_HOME and an XDG_RUNTIME_DIR "

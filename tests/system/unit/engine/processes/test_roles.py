@@ -154,12 +154,12 @@ async def test_window_reports_a_stopped_or_silent_engine_and_sends_nothing(home,
     client = socket_client.EngineSocketClient(home, os.environ, asyncio.StreamReader(), writer, asyncio.to_thread)
     client.why_stopped = lambda: "it is stopped"
     assert "it is stopped" in (await client.run_command(SetAwayMode(True))).message
-    client.why_stopped = lambda: warnings.append(client.fleet.stance_why)
+    client.why_stopped = lambda: warnings.append(client.fleet.read_only_reason)
     await client._warn_while_engine_is_silent()
     await client.close()
     assert not written
     assert "may be old" in warnings[-1]
-    assert "did not answer" in client.fleet.stance_why
+    assert "did not answer" in client.fleet.read_only_reason
 
 
 async def test_registry_writes_paused_by_two_dialogs_wait_for_both(core):
