@@ -206,7 +206,7 @@ class AgentView(_AgentParts):
         """
         row = self.row
         session = self.session
-        if not (row and row.is_agent and session and session.door == BY_SERVER and session.folder):
+        if not (row and row.is_agent and session and session.channel == BY_SERVER and session.folder):
             return ""
         # The terminal's root is as the user gave it, and the registered one has its links resolved. macOS ignores case.
         roots = tuple(f"{root.rstrip('/')}/".casefold() for root in (row.root, self.root) if root)
@@ -240,13 +240,13 @@ class AgentView(_AgentParts):
     def lacks_our_hooks(self) -> bool:
         """Whether the agent can only be prompted through our plugin, and shows no sign of that or of our hooks."""
         session = self.session
-        return session is not None and not session.door and agent_keys.is_queue_tied_to_process(self.queue_key)
+        return session is not None and not session.channel and agent_keys.is_queue_tied_to_process(self.queue_key)
 
     @property
     def requests(self) -> list[PendingAgentRequest]:
         """`all_requests` without the permissions that sot-tui answers by pressing keys in its terminal."""
         return [
-            request for request in self.all_requests if request.door or request.kind != "permission" or not self.row
+            request for request in self.all_requests if request.channel or request.kind != "permission" or not self.row
         ]
 
     def answerable_requests(self, now: float) -> list[PendingAgentRequest]:
@@ -260,7 +260,7 @@ class AgentView(_AgentParts):
         if status.reported is not State.BLOCKED or status.fact == "question" or status.source == MAIL:
             return False
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
-        return not requests or any(request.door != KEYS or request.options for request in requests)
+        return not requests or any(request.channel != KEYS or request.options for request in requests)
 
     # -- state ---------------------------------------------------------------------------------------------------------
 

@@ -111,7 +111,7 @@ def _find_mail_notice_failure(fleet: Fleet, agent: AgentView) -> MailNoticeFailu
     failure = fleet.unwoken.get(agent.address)
     if failure is None:
         return None
-    has_channel = bool(agent.session and agent.session.door)
+    has_channel = bool(agent.session and agent.session.channel)
     if notice_policy.is_notified_by_typed_prompt(agent) or not has_channel:
         return failure
     return None

@@ -354,7 +354,7 @@ def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict
     def get_terminal_name(agent: AgentView) -> str:
         # Unlike a pid, it outlasts a restart. The terminal of a server's thread is only a guess.
         session = None if agent.row else agent.session
-        return session.terminal.replace("/", "") if session and session.door != BY_SERVER else ""
+        return session.terminal.replace("/", "") if session and session.channel != BY_SERVER else ""
 
     def get_stable_id(agent: AgentView) -> str:
         row = agent.row
@@ -364,7 +364,7 @@ def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict
         if session is None:
             return ""
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.
-        return str(session.pid) if session.pid and session.door != BY_SERVER else session.id
+        return str(session.pid) if session.pid and session.channel != BY_SERVER else session.id
 
     suffixes: tuple[Callable[[AgentView], str], ...] = (
         get_agent_kind,

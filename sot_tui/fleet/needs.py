@@ -77,7 +77,7 @@ def list_items_needing_user(
             plain = PendingAgentRequest(
                 need_id,
                 session="",
-                door="",
+                channel="",
                 since=need.since or 0.0,
                 kind=need.why.name.lower(),
                 title=summary,
@@ -135,7 +135,7 @@ def _serialize_pending_request(
 
     `door` is the channel through which an answer reaches the agent. It is null if the request takes no answer.
     """
-    if request.door == MAIL:
+    if request.channel == MAIL:
         agent = get_roster(fleet).at_address(request.session)
     row = agent.row if agent else None
     session = agent.session if agent else None
@@ -146,7 +146,7 @@ def _serialize_pending_request(
         program = get_terminal_program_name(row)
         folder = agent.root if agent else ""
     where = _describe_where_to_answer(agent) if agent and is_blocked else ""
-    channel = request.door if request.options or request.words else ""
+    channel = request.channel if request.options or request.words else ""
     return {
         "id": request.id,
         "kind": request.kind,

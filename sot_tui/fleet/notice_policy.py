@@ -31,7 +31,7 @@ def is_notified_by_typed_prompt(agent: AgentView) -> bool:
 
 def does_new_mail_start_turn(agent: AgentView) -> bool:
     """Return whether this agent gets notified of new mail, which makes it start a turn."""
-    has_channel = bool(agent.is_registered and agent.session and agent.session.door)
+    has_channel = bool(agent.is_registered and agent.session and agent.session.channel)
     if agent.started:  # a planned task has no channel while it rests, or while it is being resumed
         has_channel = has_channel or bool(catalog.get_agent_definition(agent.kind).server)
     return has_channel or is_notified_by_typed_prompt(agent)
@@ -40,7 +40,7 @@ def does_new_mail_start_turn(agent: AgentView) -> bool:
 def find_sessions_notifiable_without_typing(fleet: Fleet) -> dict[str, Session]:
     """Return the sessions that can be told of new mail without typing into their terminal, keyed by mail address."""
     agents = (agent for agent in get_roster(fleet) if agent.is_registered) if fleet.sessions else ()
-    return {agent.address: agent.session for agent in agents if agent.session and agent.session.door}
+    return {agent.address: agent.session for agent in agents if agent.session and agent.session.channel}
 
 
 def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
@@ -59,7 +59,7 @@ def describe_notification_method(agent: AgentView) -> str:
     """Describe how an agent is notified of mail. Returns "" if nothing is known about its session."""
     session = agent.session
     row = agent.row
-    channel = _CHANNEL_LABELS.get(session.door, "") if session else ""
+    channel = _CHANNEL_LABELS.get(session.channel, "") if session else ""
     if is_notified_by_typed_prompt(agent):
         return (
             "a line typed into its terminal; it is told directly if your draft is in the way for a minute"

@@ -50,7 +50,7 @@ def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion)
     return PendingAgentRequest(
         id=question.id,
         session=question.asker,
-        door=MAIL,
+        channel=MAIL,
         since=question.since,
         kind=QUESTION,
         title=question.one_line_title,

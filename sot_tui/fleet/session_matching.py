@@ -65,7 +65,7 @@ def match_sessions_to_agents(
     available = [entry for entry in available if entry.handle not in links or not links[entry.handle].gone]
     for session in sorted(unmatched, key=lambda session: session.pid):
         handles = [entry.handle for entry in available if entry.root == session.folder]
-        if session.door == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
+        if session.channel == BY_SERVER:  # on a shared server, a linked handle belongs to its thread only
             handles = [handle for handle in handles if handle not in links or not links[handle].session]
         alone = sum(other.folder == session.folder for other in unmatched) == 1 and not session.elsewhere
         key = handles[0] if alone and len(handles) == 1 else make_conversation_key(session)

@@ -225,13 +225,14 @@ class PromptQueue(NamedTuple):
 NO_QUEUE = PromptQueue()
 
 
+@json_keys(channel="door")
 class PendingAgentRequest(NamedTuple):
     """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
     id: str
     session: str
     """The session id; the row id for an on-screen dialog; the sender's handle for mail."""
-    door: str
+    channel: str
     """The channel through which the request is answered. Released windows and `--json` know it by this name."""
     since: float
     kind: str

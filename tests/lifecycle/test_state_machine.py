@@ -223,7 +223,9 @@ def to_fleet(tasks):
             status_at=format_timestamp(task.turn_at + task.is_seen),
             last_seen=format_timestamp(START + 10**6),
         )
-        session = Session("claude", name, row.root, row=name, door="bell", transcript="/log", turn_started=task.turn_at)
+        session = Session(
+            "claude", name, row.root, row=name, channel="bell", transcript="/log", turn_started=task.turn_at
+        )
         if is_finished:
             answer = "Which one?" if task.asks else "Done."
             session = session._replace(finished=task.turn_at, answer=answer, answer_end=answer, wakes_at=task.wakes_at)

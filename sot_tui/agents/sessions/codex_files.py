@@ -105,7 +105,7 @@ class CodexThreadReader:
                 name=name,
                 report=report,
                 pid=pid,
-                door=BY_QUEUE,
+                channel=BY_QUEUE,
                 usage=summary.usage,
                 transcript=log,
                 title=wording.to_one_line(name, wording.TITLE_CHARS),

@@ -387,7 +387,7 @@ def _thread_to_session(thread: Any) -> Session | None:
         folder=get_nested_text(thread, "cwd"),
         name=get_nested_text(thread, "name"),
         report=report,
-        door=BY_SERVER,
+        channel=BY_SERVER,
     )
 
 

@@ -252,7 +252,7 @@ class SessionScanner:
         It runs in a sot-tui terminal, a tmux pane or some other terminal.
         """
         location = self._locations[session.id, session.pid]
-        session = session._replace(row=location.row, door=self._choose_mail_channel(session))
+        session = session._replace(row=location.row, channel=self._choose_mail_channel(session))
         # A session that must be attached to runs in the background. Its terminal is hidden, and the tmux variables in
         # its environment are those of its parent.
         if session.attach:
@@ -276,8 +276,8 @@ class SessionScanner:
 
     def _choose_mail_channel(self, session: Session) -> str:
         """Return how to notify a session of mail: as its reader found, or else by its signal file if it has one."""
-        if session.door or session.pid == 0:
-            return session.door
+        if session.channel or session.pid == 0:
+            return session.channel
         signal_file = mail_signals.get_mail_signal_file(self._home, self._environ, session.id)
         return BY_SIGNAL_FILE if signal_file.exists else ""
 

@@ -8,6 +8,7 @@ import os
 from sot_tui.agents.report import NO_REPORT, TEXT_LIMIT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.base import clock
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -22,11 +23,11 @@ READ_BYTES = 1 << 20
 """The maximum number of bytes read from the start or end of a file."""
 
 BY_SIGNAL_FILE = "bell"
-"""A value of `Session.door`: the agent is notified through a file that it watches."""
+"""A value of `Session.channel`: the agent is notified through a file that it watches."""
 BY_SERVER = "server"
-"""A value of `Session.door`: the agent is notified through its server."""
+"""A value of `Session.channel`: the agent is notified through its server."""
 BY_QUEUE = "queue"
-"""A value of `Session.door`: the agent is notified through its own message queue."""
+"""A value of `Session.channel`: the agent is notified through its own message queue."""
 INTERRUPTED = "interrupted"
 """The `kind` of an `idle` report after the user interrupted a turn."""
 MENU = "menu"
@@ -41,6 +42,7 @@ _MAX_TIMESTAMP = 1 << 35
 _MAX_PID = 1 << 22
 
 
+@json_keys(channel="door")
 class Session(NamedTuple):
     """An agent's open conversation, with its status and the terminal in which it runs."""
 
@@ -61,7 +63,7 @@ class Session(NamedTuple):
     """The tmux pane id, if it runs in tmux."""
     row: str = ""
     """The id of the row in which it runs."""
-    door: str = ""
+    channel: str = ""
     """How to notify the session of a message while it is idle: one of the `BY_` constants, or empty if we cannot."""
     maybe_left: bool = False
     """Whether the user may have left this Codex thread. Codex keeps a thread open for a while after that."""

@@ -74,7 +74,7 @@ class AllowedRequests:
                 break
             await asyncio.sleep(POLL_SECS)
         agent, request = agent_and_request
-        if not request.door:  # it is answered by keys, so the screen must show the command that was allowed
+        if not request.channel:  # it is answered by keys, so the screen must show the command that was allowed
             terminals = core.get(TerminalServices)
             now = core.home.clock.now()
             dialogs = await read_screen_dialogs_as_requests(

@@ -75,7 +75,7 @@ class OpenRequests:
                 unread = PendingAgentRequest(
                     id=f"{verdict.since}",
                     session=row.id,
-                    door=KEYS,
+                    channel=KEYS,
                     since=0.0,
                     kind="",
                     title=verdict.summary,

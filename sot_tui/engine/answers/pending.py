@@ -65,7 +65,7 @@ class PendingRequest:
         return PendingAgentRequest(
             id=self.id,
             session=self.session,
-            door=self.channel,
+            channel=self.channel,
             since=self.since,
             kind=form.kind,
             title=" ".join(form.title[:TEXT_LIMIT].split()),

@@ -43,7 +43,7 @@ async def read_screen_dialogs_as_requests(
         return PendingAgentRequest(
             id=request_id,
             session=row.id,
-            door=KEYS,
+            channel=KEYS,
             since=since,
             kind=kind,
             title=verdict.summary,

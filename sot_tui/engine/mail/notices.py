@@ -126,7 +126,7 @@ class MailNoticeService:
             return
         if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
             return
-        if session.door != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
+        if session.channel != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
             await self._sessions.rescan_and_wait()
             if session not in self._core.fleet.sessions.values():
                 return
@@ -136,7 +136,7 @@ class MailNoticeService:
             description = await self._send_mail_notice(session, count)
             succeeded = True
         except OSError as error:
-            description = f"not told of its mail by its {session.door}: {error.strerror or error}"
+            description = f"not told of its mail by its {session.channel}: {error.strerror or error}"
             succeeded = False
         if description and batch.tries == 1:
             self._core.log_event(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
@@ -169,12 +169,12 @@ class MailNoticeService:
 
     async def _send_mail_notice(self, session: Session, count: inbox.UnreadCount) -> str:
         """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
-        if session.door == BY_SIGNAL_FILE:
+        if session.channel == BY_SIGNAL_FILE:
             await self._blocking(
                 mail_signals.get_mail_signal_file(self._home, self._core.environ, session.id).notify_session
             )
             return "told it through its hook"
-        by_server = session.door == BY_SERVER
+        by_server = session.channel == BY_SERVER
 
         def queue_notice() -> str:
             if not announced_mail.try_claim_unread_mail_notice(self._home, session.id, count):

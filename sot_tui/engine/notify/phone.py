@@ -135,11 +135,11 @@ class PhoneButtonService:
         agent = get_roster(fleet).refresh(need.agent)
         if is_snoozed(agent):
             return None
-        if request.door == MAIL:
+        if request.channel == MAIL:
             # A recent question from an offline agent is still pushed, but gets new buttons only once they work.
             is_recent = now - request.since < engine_pushes.MAX_AGE_SECS and not (agent.host and tapped)
             return 0.0 if is_recent or agent.is_live(now) else None
-        if fleet.away or request.door == KEYS:
+        if fleet.away or request.channel == KEYS:
             return 0.0
         return max(0.0, request.since + unhooked_needs.DIALOG_DELAY_SECS - now)
 

@@ -58,7 +58,7 @@ class Addressee(NamedTuple):
         if self.can_type:
             style = input_boxes.get_input_box_style(self.definition)
             return bool(style and style.pasted_image)
-        return self.session.door == BY_SERVER and not parse_slash_command(text)
+        return self.session.channel == BY_SERVER and not parse_slash_command(text)
 
 
 def open_attachment_store(core: EngineCore) -> AttachmentStore:

@@ -445,7 +445,7 @@ class PromptDispatcher:
             return f"created {row.created}" if row else ""
         if session is None or not session.pid:
             return ""
-        if row_view is None and session.door in {BY_SERVER, BY_QUEUE}:
+        if row_view is None and session.channel in {BY_SERVER, BY_QUEUE}:
             return ""  # its queue is keyed by a Codex thread id, which no other agent can take
         start = await self._work(lambda: self._core.home.procs.read_process_start_time(session.pid))
         return f"{session.pid} {start}" if start else ""

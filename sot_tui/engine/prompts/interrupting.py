@@ -110,7 +110,7 @@ class TurnInterrupter:
         plugin = self._prompts.plugins.get_route_for_pid(session.pid) if session else None
         if plugin and plugin.controls_turns:
             return plugin
-        if session and session.door == BY_SERVER and not (agent.row and session.maybe_left):
+        if session and session.channel == BY_SERVER and not (agent.row and session.maybe_left):
             return ServerRoute(self._core.get(create_session_watcher), session.id)
         if agent.row and agent.accepts_prompts:
             return _EscapeKey(self._core, agent, agent.row.id)

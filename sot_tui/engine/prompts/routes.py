@@ -187,11 +187,11 @@ class PromptRouter:
         Typing is sometimes better, because it supports every slash command and always reaches the conversation on
         screen.
         """
-        if row and (session.door != BY_SERVER or session.maybe_left or parse_slash_command(prompt.text)):
+        if row and (session.channel != BY_SERVER or session.maybe_left or parse_slash_command(prompt.text)):
             return None
         if session.maybe_left and not session.pid:
             return UnavailableRoute(obstacle="its terminal may have closed, or left this conversation")
-        if session.door == BY_SERVER:
+        if session.channel == BY_SERVER:
             return server_route.ServerRoute(self._sessions, session.id)
         return server_route.QueueCommandRoute(session, self._work)
 

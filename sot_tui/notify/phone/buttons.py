@@ -115,7 +115,7 @@ def build_push_content(
     With `confirming`, build the second push that asks the user to confirm, if the request needs one.
     """
     # `door` says how a request is answered. `KEYS` means a dialog that was read from the agent's terminal.
-    on_screen = request.door == KEYS
+    on_screen = request.channel == KEYS
     options = {
         number: label
         for number, label in enumerate(request.options, 1)
@@ -186,7 +186,7 @@ def _find_allow_and_deny_options(
         (number, label) for number, label in options.items() if option_effects.get(number) == effects.ALLOW_ONCE
     ]
     refusing = {number: label for number, label in options.items() if option_effects.get(number) == effects.DENY}
-    if request.options and not refusing and request.door != KEYS:
+    if request.options and not refusing and request.channel != KEYS:
         refusing = {effects.NO_NUMBER: NO}
     return dict(allowing[:1] if request.kind in {PERMISSION, QUESTION} else ()), refusing
 

@@ -86,7 +86,7 @@ def assess_risk(
             return _assess_file_access_risk(request, project)
         if request.action == "command" and request.command:
             return _assess_command_risk(request, project, user_allow_list)
-        text = _extract_dialog_body_text(request) if request.door == KEYS else "\n".join(request.lines)
+        text = _extract_dialog_body_text(request) if request.channel == KEYS else "\n".join(request.lines)
         return _assess_risk_from_warning_signs(
             find_risky_keywords(text),
             is_outside=mentions_location_outside_project(text, project.root),

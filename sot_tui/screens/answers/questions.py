@@ -96,7 +96,7 @@ def find_reported_question(agent: AgentView, now: float) -> AgentQuestion | None
     return question_from_request(waiting[0], agent.work_folder) if waiting else None
 
 
-_BLANK_REQUEST = PendingAgentRequest(id="", session="", door="", since=0.0, kind="", title="", lines=(), options=())
+_BLANK_REQUEST = PendingAgentRequest(id="", session="", channel="", since=0.0, kind="", title="", lines=(), options=())
 """The basis for a question that the engine has no request for."""
 
 
@@ -144,7 +144,7 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     wordings = (confirmations.describe_lasting_answer(dialog.lines, label) for label in labels)
     answers = (*map(AnswerOption, dialog.keys, labels, known, wordings), AnswerOption(NO_KEY, NO, effects.DENY))
     request = _BLANK_REQUEST._replace(
-        door=KEYS, kind="dialog", lines=dialog.lines, options=labels, effects=tuple(known)
+        channel=KEYS, kind="dialog", lines=dialog.lines, options=labels, effects=tuple(known)
     )
     return AgentQuestion(
         lines, answers, request, is_from_screen=True, is_cut=dialog.cut, lacks_numbers=bool(dialog.labels)

@@ -145,7 +145,7 @@ class QuestionPlacer:
         if request and not state.is_entered:
             # A terminal may stay above the request only if it will not ask the same question: either its dialog was
             # found and can be hidden, or it has none because the request came by mail.
-            is_asked_once = dialog is not None or request.request.door == MAIL
+            is_asked_once = dialog is not None or request.request.channel == MAIL
             terminal.display = has_terminal and is_asked_once and self._does_question_fit(request, state.width)
             terminal.hide_rows_starting_at(dialog.rows.start if dialog else None)
             return self._show_in_question_view(state, request, other_request_count)
@@ -176,7 +176,7 @@ class QuestionPlacer:
             return _OpenQuestion(dialog=dialog)
         first, *others = requests
         request = question_from_request(first, entry.agent.work_folder)
-        if first.door != MAIL:
+        if first.channel != MAIL:
             return _OpenQuestion(request, self._detect_dialog(), len(others))
         # A request by mail blocks nothing in the terminal, so a digit typed there is not meant as its answer.
         if state.is_entered:

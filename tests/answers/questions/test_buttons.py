@@ -98,7 +98,7 @@ def test_truncated_question_has_no_button_for_what_was_not_shown():
 
 
 def test_push_says_that_a_choice_has_no_button():
-    body, labels = compose("ship?", door="mail", kind="question", options=("yes", "dark mode", "Always allow"))
+    body, labels = compose("ship?", channel="mail", kind="question", options=("yes", "dark mode", "Always allow"))
     assert ("anything else" in body, labels) == (True, {1: "yes", 2: "dark mode"})
 
 

@@ -183,7 +183,7 @@ async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):
         assert not view.all_seen
         assert redraw(one, key).fully_visible
 
-        mailed = ASKED._replace(door="mail")
+        mailed = ASKED._replace(channel="mail")
         line = SimpleNamespace(state=State.BLOCKED, agent=SimpleNamespace(answerable_requests=lambda _: [mailed]))
         line.agent.work_folder = ""
         pane.is_entered = True

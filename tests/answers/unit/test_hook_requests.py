@@ -237,7 +237,7 @@ async def test_form_that_only_its_terminal_can_answer_is_listed_until_the_dialog
     signal.create_flag_file("c0ffee")
     hook = await agent.ask({**FORM, "agent_id": "a1"}, hidden=True, mark="c0ffee")
     assert hook.received == b"\n"
-    assert [request.door for request in agent.listed] == [needs.TERMINAL]
+    assert [request.channel for request in agent.listed] == [needs.TERMINAL]
     if end == "works on":
         agent.report = StatusReport("working")
     elif end == "asks anew":
@@ -282,7 +282,7 @@ async def test_dialog_is_left_to_the_keys_if_no_hook_output_matches_an_option(ag
     agent.session = agent.session._replace(row="shop")
     agent.screen = DIALOG.replace("switch to auto mode", "fly")
     assert (await agent.ask()).received == b"\n"
-    assert [request.door for request in agent.listed] == [needs.TERMINAL]
+    assert [request.channel for request in agent.listed] == [needs.TERMINAL]
 
 
 @pytest.mark.guard

@@ -316,7 +316,7 @@ async def test_no_key_is_typed_if_an_allowed_request_is_settled_while_its_screen
 
     monkeypatch.setattr(identical, "read_screen_dialogs_as_requests", read_screens)
     core.provide(TerminalServices, SimpleNamespace(dialogs=None, require_rows=lambda: None))
-    show_session(core, requests={"make": MAKE._replace(door="")})
+    show_session(core, requests={"make": MAKE._replace(channel="")})
     allowing = Allowing(core)
     await allowing.allow("make")
     assert (allowing.answered, core.fleet.requests, allowing.task.done()) == ([], {}, False)

@@ -53,7 +53,7 @@ def test_session_is_at_rest_after_its_main_turn_ended_by_itself(agent, report, i
 def test_typing_into_the_terminal_is_preferred_to_the_notice_channel_of_the_agent(handle, agent, door, way):
     one = fleet_with_rows().agents[handle]
     fleet = fleet_with_rows(
-        sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", door=door)}
+        sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", channel=door)}
     )
     assert (
         dict(explanation.explain_agent_state(fleet, get_roster(fleet).find(handle), NOW))

@@ -85,7 +85,7 @@ def make_value(random, field, key):
         "decisions": Decision(one_of("", "v1"), one_of("", "v1"), NOW + 9000, one_of("v1", "v1", "v2"), NOW + 9000),
         "started_tasks": StartedTask(one_of(*TASK_IDS)),
         "links": HandleSessionLink(gone=one_of(True, False)),
-        "requests": request._replace(door="hook"),
+        "requests": request._replace(channel="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_line=one_of("", *LIST_KEYS)),
     }[field]
 

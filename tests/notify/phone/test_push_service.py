@@ -237,7 +237,7 @@ async def test_dialog_is_not_pushed_while_pushes_are_held(phone, core, hold):
 
 @pytest.mark.parametrize(("age", "count"), [(60, 1), (engine_pushes.MAX_AGE_SECS, 0)])
 async def test_mailed_question_of_a_departed_agent_is_pushed_only_if_recent(phone, core, age, count):
-    question = QUESTION._replace(session="gone-box", door="mail", since=NOW - age)
+    question = QUESTION._replace(session="gone-box", channel="mail", since=NOW - age)
     core.update_fleet(mail={"operator-box": InboxSummary(questions=(question,))})
     await phone.start()
     assert len(phone.pushes) == count

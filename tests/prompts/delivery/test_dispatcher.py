@@ -185,7 +185,7 @@ async def test_queue_becomes_drafts_if_its_pid_is_reused(engine, start, sent, dr
 
 async def test_queue_becomes_drafts_for_its_conversation_if_the_session_stays_away(engine):
     engine.route.report(busy=True)
-    agent = engine.show_outside(Session("codex", "thread", door=BY_SERVER))
+    agent = engine.show_outside(Session("codex", "thread", channel=BY_SERVER))
     await engine.prompts.send_prompt(agent.id, "next", "")
     await sleep(1)
     engine.core.update_fleet(sessions={})
@@ -287,7 +287,7 @@ async def test_stop_does_not_report_success_while_a_prompt_is_still_being_sent(e
     assert "has not reacted" in (await engine.run_command(InterruptTurn(API))).message
 
 
-@pytest.mark.parametrize("session", [SESSION, Session("codex", "thread", door=BY_SERVER, maybe_left=True)])
+@pytest.mark.parametrize("session", [SESSION, Session("codex", "thread", channel=BY_SERVER, maybe_left=True)])
 async def test_stop_presses_esc_if_the_plugin_is_old_or_the_thread_may_be_another(engine, escapes, session):
     async def check_readiness():
         return PromptReadiness()

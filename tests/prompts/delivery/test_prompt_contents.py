@@ -17,7 +17,7 @@ pytestmark = pytest.mark.guard
 
 IMAGE = "[Image a.png 0123456789ab]"
 FILE = "[File a.txt 0123456789ab]"
-CODEX = Session("codex", "thread", door=BY_SERVER)
+CODEX = Session("codex", "thread", channel=BY_SERVER)
 
 
 @pytest.mark.parametrize(
@@ -27,7 +27,7 @@ CODEX = Session("codex", "thread", door=BY_SERVER)
         (SESSION, "see @/", "only the file's path"),
         (CODEX, IMAGE, ""),
         (CODEX, f"/review {IMAGE}", "only the file's path"),
-        (CODEX._replace(door=BY_QUEUE), IMAGE, "only the file's path"),
+        (CODEX._replace(channel=BY_QUEUE), IMAGE, "only the file's path"),
         (CODEX, "see @/no/such.py", "There is no file /no/such.py"),
         (CODEX._replace(elsewhere=True), IMAGE, "in a container"),
     ],

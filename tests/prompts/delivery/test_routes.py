@@ -28,7 +28,7 @@ from tests.support.simulated_engine import run_inline
 pytestmark = pytest.mark.guard
 
 DELIVERED, NOT_NOW, FAILED, UNKNOWN = DeliveryStatus
-CODEX = Session("codex", "thread", door=BY_SERVER)
+CODEX = Session("codex", "thread", channel=BY_SERVER)
 
 
 class Plugin:
@@ -107,7 +107,7 @@ async def test_prompt_is_typed_if_the_plugin_would_refuse_or_alter_it(
     [
         (CODEX, make_prompt(), True, "server:thread"),
         (CODEX, make_prompt("/model"), True, "keys"),
-        (CODEX._replace(door=BY_QUEUE), make_prompt(), True, "keys"),
+        (CODEX._replace(channel=BY_QUEUE), make_prompt(), True, "keys"),
         (CODEX._replace(maybe_left=True), make_prompt(), True, "keys"),
         (CODEX._replace(maybe_left=True), make_prompt(), False, "none"),
         (CODEX._replace(folder="/src/other"), make_prompt(first_task=True), True, "none"),

@@ -62,7 +62,7 @@ async def test_prompt_box_says_on_opening_that_the_agent_predates_setup():
         one.nav.select(make_conversation_key(FIRST))
         await press(one, "r", *"go")
         await one.until(lambda: "started before setup? Restart it first" in one.screen_text())
-        await show(one, FIRST._replace(door=BY_SIGNAL_FILE))
+        await show(one, FIRST._replace(channel=BY_SIGNAL_FILE))
         await one.until(lambda: "before setup" not in one.screen_text())
         assert one.nav.prompt_bar.draft_being_edited.text == "go"
 
@@ -113,12 +113,12 @@ def test_setup_and_restart_are_no_longer_named_once_each_is_done():
     unknown_account = ASKING._replace(account=str(Path.home() / "other"))
     assert [step(one) for one in (ASKING, FIRST, ASKING._replace(row="ws-1"), unknown_account)] == [SET_UP, "", "", ""]
     assert setup.main(["--yes"]) == 0
-    assert [step(ASKING), step(ASKING._replace(door=BY_SIGNAL_FILE))] == [RESTART, ""]
+    assert [step(ASKING), step(ASKING._replace(channel=BY_SIGNAL_FILE))] == [RESTART, ""]
 
 
 @pytest.mark.guard
 async def test_prompt_box_names_the_one_of_several_agents_that_predates_setup_before_sending():
     async with open_scene({}, (80, 24)) as one:
-        await show(one, FIRST, SECOND._replace(door=BY_SIGNAL_FILE))
+        await show(one, FIRST, SECOND._replace(channel=BY_SIGNAL_FILE))
         await press(one, "g", "plus", "j", "plus", "r")
         await one.until(lambda: "May not reach Claude Code in notes~pts3: started before setup?" in one.screen_text())

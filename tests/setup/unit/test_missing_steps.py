@@ -27,7 +27,7 @@ def test_waiting_session_that_cannot_be_answered_names_only_a_step_that_helps(ac
     (account.settings.parent.parent / ".codex").mkdir()
     assert find_step(agent="codex") == ""
     account.apply(account.only(Part.HOOKS))
-    assert [find_step(), find_step(door=BY_SIGNAL_FILE)] == [RESTART, ""]
+    assert [find_step(), find_step(channel=BY_SIGNAL_FILE)] == [RESTART, ""]
 
 
 @pytest.mark.parametrize(

@@ -154,7 +154,7 @@ async def test_heartbeat_waits_if_a_dead_lock_guards_a_damaged_registry(scene):
 async def test_last_session_of_a_stopped_terminal_keeps_no_address_alive(scene):
     scene.write_registry(h={"workspace_id": "r"})
     core = load_registry(
-        scene, make_row(phase="stopped"), sessions={"row:r": Session("codex", "s", row="r", door="server")}
+        scene, make_row(phase="stopped"), sessions={"row:r": Session("codex", "s", row="r", channel="server")}
     )
     async with stamp_agents(open_dashboard(core)):
         await asyncio.sleep(1)

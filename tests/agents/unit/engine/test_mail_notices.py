@@ -28,7 +28,7 @@ __all__ = ["scene"]
 pytestmark = pytest.mark.guard
 
 
-IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), door=BY_SERVER)
+IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), channel=BY_SERVER)
 WORKING = IDLE._replace(report=StatusReport("working", "", FILE, NOW))
 
 
@@ -95,7 +95,7 @@ async def test_no_notice_is_sent_to_a_session_that_is_busy_or_notified_another_w
 
 @pytest.mark.parametrize("is_announced", [True, False])
 async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(scene, is_announced):
-    notices = Notices(scene, IDLE._replace(door=BY_SIGNAL_FILE))
+    notices = Notices(scene, IDLE._replace(channel=BY_SIGNAL_FILE))
     path = scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
     before = path.stat().st_mtime_ns
     if is_announced:

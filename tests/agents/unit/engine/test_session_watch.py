@@ -25,7 +25,7 @@ __all__ = ["scene"]
 pytestmark = pytest.mark.guard
 
 
-IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), door=BY_SERVER)
+IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), channel=BY_SERVER)
 
 
 @pytest.fixture

@@ -85,7 +85,7 @@ def request(name="q", **fields):
 
 
 def mailed(*names):
-    questions = tuple(request(name, session="h", door=MAIL, title="Which one?") for name in names)
+    questions = tuple(request(name, session="h", channel=MAIL, title="Which one?") for name in names)
     return {"operator": "me", "mail": {"me": InboxSummary(questions=questions)}}
 
 
@@ -204,7 +204,7 @@ def test_undeliverable_prompt_turns_the_line_amber_and_gives_the_reason(stored):
 
 
 @pytest.mark.guard
-@pytest.mark.parametrize(("asked", "is_open"), [(request(), True), (request(door=KEYS, options=()), False)])
+@pytest.mark.parametrize(("asked", "is_open"), [(request(), True), (request(channel=KEYS, options=()), False)])
 def test_answerable_request_counts_as_an_open_dialog(asked, is_open):
     assert first(make_fleet(sessions={OUTSIDE: session()}, requests={"q": asked})).has_open_dialog(NOW) == is_open
 
@@ -232,7 +232,7 @@ def test_queued_continue_does_not_hide_a_pause_that_only_the_user_can_end():
 def test_dialog_that_shows_one_of_two_requests_replaces_only_that_one():
     requests = {name: request(name, command=name) for name in ("ls -l /tmp", "make")}
     fleet = make_fleet(make_row("blocked"), sessions={"row:r": session()}, requests=requests)
-    shown = {"row:r": request("dialog", door=KEYS, lines=("make",))}
+    shown = {"row:r": request("dialog", channel=KEYS, lines=("make",))}
     assert [item["id"] for item in needs.list_items_needing_user(fleet, shown, NOW)] == ["dialog", "ls -l /tmp"]
 
 

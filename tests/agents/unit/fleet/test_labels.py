@@ -101,7 +101,7 @@ def test_name_that_is_an_address_means_that_agent():
         ((ROW, SHOP), ["shop", "shop~claude"]),
         ((SHOP, SHOP._replace(id="other", pid=4207), CODEX), ["shop~4101", "shop~4207", "shop~codex"]),
         ((SHOP, SHOP._replace(id="other", pid=14101)), ["shop~4101", "shop~14101"]),
-        ([CODEX._replace(id=name, door=BY_SERVER) for name in ("t-0001", "t-0002")], ["shop~0001", "shop~0002"]),
+        ([CODEX._replace(id=name, channel=BY_SERVER) for name in ("t-0001", "t-0002")], ["shop~0001", "shop~0002"]),
         ((SHOP, SHOP._replace(id="other", folder="/old/shop")), ["src/shop", "old/shop"]),
         ((Agent("shop-atlas", "atlas", root="/srv/shop"), SHOP), ["shop@atlas", "shop"]),
         ((Agent("shop-box", "box", root="/src/shop"), SHOP), ["shop-box", "shop"]),

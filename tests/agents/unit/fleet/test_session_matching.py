@@ -49,7 +49,9 @@ def test_remote_or_second_entry_of_a_terminal_gets_no_data_of_another_agent():
 )
 def test_session_gets_its_own_line_if_the_address_in_its_folder_cannot_belong_to_it(entry, link, door, key):
     links = {"h": link} if link else {}
-    assert list(match_sessions_to_agents(make_fleet(entry, operator="me"), [session(door=door)], links, NOW)) == [key]
+    assert list(match_sessions_to_agents(make_fleet(entry, operator="me"), [session(channel=door)], links, NOW)) == [
+        key
+    ]
 
 
 def test_session_in_another_folder_or_without_a_route_gets_no_address_or_prompts():

@@ -24,7 +24,7 @@ AGENT = Agent("shop-box", "box", ROW.id, root="/src/shop")
     ],
 )
 def test_work_folder_follows_a_conversation_in_another_project(conversation_folder, work_folder):
-    session = Session("codex", "thread", conversation_folder, door=BY_SERVER)
+    session = Session("codex", "thread", conversation_folder, channel=BY_SERVER)
     fleet = Fleet(
         host="box",
         agents={AGENT.handle: AGENT},
