@@ -108,7 +108,7 @@ def _explain_phase_and_need(fleet: Fleet, agent: AgentView, now: float) -> list[
 
 def _find_mail_notice_failure(fleet: Fleet, agent: AgentView) -> MailNoticeFailure | None:
     """Return why a notice of new mail could not be typed to the agent, unless it is notified in another way."""
-    failure = fleet.unwoken.get(agent.address)
+    failure = fleet.mail_notice_failures.get(agent.address)
     if failure is None:
         return None
     has_channel = bool(agent.session and agent.session.channel)

@@ -480,7 +480,7 @@ class Absence(NamedTuple):
     until: float = 0.0
 
 
-@json_keys(role="stance", read_only_reason="stance_why")
+@json_keys(role="stance", read_only_reason="stance_why", mail_notice_failures="unwoken")
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
@@ -512,7 +512,7 @@ class Fleet(NamedTuple):
     """The number of events logged so far."""
     rows: Mapping[str, RowSnapshot] = MappingProxyType({})
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""
-    unwoken: Mapping[str, MailNoticeFailure] = MappingProxyType({})
+    mail_notice_failures: Mapping[str, MailNoticeFailure] = MappingProxyType({})
     """The mail notice failures, by handle: why an agent has not been told of its unread mail.
 
     Released windows read them under this name.

@@ -57,12 +57,12 @@ async def test_resting_task_is_resumed_for_its_mail_only_once_it_has_a_place(eng
 
 async def test_mail_for_a_running_task_does_not_lapse_while_it_waits_for_a_place(core):
     held = {"tax": MailNoticeFailure(NO_PLACE, NOW)}
-    show(core, WORKING, mail=unread(NOW), unwoken=held)
+    show(core, WORKING, mail=unread(NOW), mail_notice_failures=held)
     await asyncio.sleep(2 * MAIL_SECS)
     assert read_status(core).cause is Cause.MAIL
     assert admit_mail(core, "tax") == NO_PLACE
 
-    show(core, IDLE, mail=unread(NOW), unwoken=held)
+    show(core, IDLE, mail=unread(NOW), mail_notice_failures=held)
     await asyncio.sleep(2 * RESERVATION_SECS)
     assert core.get(Places).count_free_places() == 0, "the place is kept for the wake"
     assert admit_mail(core, "tax") == ""

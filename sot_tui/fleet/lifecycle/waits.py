@@ -27,7 +27,7 @@ MAIL_SECS = 60.0
 WAKE_UP_SECS = 120.0
 """How late an agent's own timer may fire."""
 NO_PLACE = "it waits for a free place"
-"""The reason in `Fleet.unwoken` for a task whose agent runs, while `max_working` others work."""
+"""The reason in `Fleet.mail_notice_failures` for a task whose agent runs, while `max_working` others work."""
 
 
 def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
@@ -55,7 +55,7 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
 
 def needs_place_for_mail(fleet: Fleet, agent: AgentView) -> bool:
     """Return whether a task would read mail only once it has a place: it rests, or its wake is held for one."""
-    hold = fleet.unwoken.get(agent.address)
+    hold = fleet.mail_notice_failures.get(agent.address)
     return agent.is_resting or (hold is not None and hold.reason == NO_PLACE)
 
 
@@ -81,7 +81,7 @@ def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:
             return 0.0
         is_recent = is_within(now, sent_at, MAIL_SECS) or is_within(now, agent.row.started, MAIL_SECS)
         return sent_at if is_recent or needs_place_for_mail(fleet, agent) else 0.0
-    if agent.is_resting or agent.address in fleet.unwoken:
+    if agent.is_resting or agent.address in fleet.mail_notice_failures:
         return 0.0
     sent_at = parse_timestamp(agent.mail.oldest) or 0.0
     return sent_at if is_within(now, sent_at, MAIL_SECS) else 0.0

@@ -27,4 +27,6 @@ def list_tasks_to_resume(fleet: Fleet, now: float) -> list[AgentView]:
 
 def count_tasks_awaiting_place(fleet: Fleet, now: float) -> int:
     """Count the tasks that wait for a place to read their mail, whether their agents rest or still run."""
-    return len(list_tasks_to_resume(fleet, now)) + sum(hold.reason == NO_PLACE for hold in fleet.unwoken.values())
+    return len(list_tasks_to_resume(fleet, now)) + sum(
+        hold.reason == NO_PLACE for hold in fleet.mail_notice_failures.values()
+    )

@@ -130,7 +130,9 @@ def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str]
 
     pull_requests = PullRequestCache(home, environ).read().get_pull_request_status_by_folder()
     notice_failures = mail_notice_failures.read_mail_notice_failures(home, environ)
-    return fleet._replace(pull_requests=MappingProxyType(pull_requests), unwoken=MappingProxyType(notice_failures))
+    return fleet._replace(
+        pull_requests=MappingProxyType(pull_requests), mail_notice_failures=MappingProxyType(notice_failures)
+    )
 
 
 def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, InboxSummary]:

@@ -175,7 +175,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     read_only_reason=TEXT,
     events=COUNT,
     rows=mapping(ROW),
-    unwoken=mapping(UNWOKEN),
+    mail_notice_failures=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
     links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
@@ -242,7 +242,7 @@ def crossed(was: Fleet, newer: Fleet) -> Fleet:
 
 
 def orders(fleet: Fleet) -> list[list[str]]:
-    return [list(fleet.agents), list(fleet.mail), list(fleet.aside), list(fleet.rows), list(fleet.unwoken)]
+    return [list(fleet.agents), list(fleet.mail), list(fleet.aside), list(fleet.rows), list(fleet.mail_notice_failures)]
 
 
 def test_generated_fleets_cover_every_field() -> None:

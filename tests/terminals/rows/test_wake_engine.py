@@ -74,8 +74,8 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         await eventually(lambda: engine.fleet.get_mail("api-box").unread == 0)
         assert not await lane.send_keys([KeyPress("x")])
         assert (await engine.run_command(SendMessage("api-box", "again"))).succeeded
-        await eventually(lambda: engine.fleet.unwoken.get("api-box"))
-        await eventually(lambda: engine.fleet.unwoken["api-box"].reason == "draft in its input box")
+        await eventually(lambda: engine.fleet.mail_notice_failures.get("api-box"))
+        await eventually(lambda: engine.fleet.mail_notice_failures["api-box"].reason == "draft in its input box")
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.YES, YesNoUnknown.NO]
 
@@ -88,7 +88,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.send_keys([KeyPress("u", ctrl=True)])
         await eventually(lambda: _submitted(row) == [WAKE_LINE] * 2)
-        await eventually(lambda: not engine.fleet.unwoken)
+        await eventually(lambda: not engine.fleet.mail_notice_failures)
         page = await engine.run_command(ReadInbox("api-box", poll=False))
         assert [letter.rung for letter in page.letters] == [YesNoUnknown.UNKNOWN, YesNoUnknown.YES], (
             "old wakes are forgotten"

@@ -422,7 +422,7 @@ def test_terminal_is_classed_as_an_agent_a_shell_or_a_command(agent: str, kind: 
 
 def test_explanation_says_why_and_since_when_an_agent_was_not_woken_and_gives_its_root() -> None:
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
-    fleet = fleet._replace(unwoken=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
+    fleet = fleet._replace(mail_notice_failures=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("a"), NOW)}
     assert (told["wake"], told["root"]) == ("not told of its messages: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("b"), NOW)}
