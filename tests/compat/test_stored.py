@@ -66,7 +66,7 @@ async def test_engine_opens_all_data_of_the_first_release(released, move):
         assert list(engine.fleet.aside) == ["Aside-fixbox"]
         drafts = {one.text for one in (await engine.run_command(LoadDrafts())).drafts}
         assert drafts == {"this one was refused", "a draft that is kept"}
-        assert [one.opened for one in (await engine.run_command(ReadInbox("anna-fixbox"))).letters] == [True, False]
+        assert [one.opened for one in (await engine.run_command(ReadInbox("anna-fixbox"))).messages] == [True, False]
         assert any(one.endswith("/src/Docs") for one in (await engine.run_command(ListFolders(""))).recent)
         screen = (await engine.open_viewer("ws-over-6b2dc551")).screen
         assert "second-run" in "".join(cell[0] for row in screen.rows for cell in row)

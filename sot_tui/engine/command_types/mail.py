@@ -96,13 +96,13 @@ BODY_CHARS = 100_000
 """The most characters of a message that a screen shows. An editor gets the full text."""
 
 
-@json_keys(error="fault")
+@json_keys(error="fault", messages="letters")
 @frozen
 class MessagePage(CommandResult):
     """Some lines of one inbox, oldest first."""
 
     handle: str
-    letters: tuple[InboxMessage, ...] = ()
+    messages: tuple[InboxMessage, ...] = ()
     total: int = 0
     """The number of complete lines in the inbox."""
     batch: int = 0
@@ -181,11 +181,12 @@ class MailSearchPosition:
     """Messages found in the first inbox so far."""
 
 
+@json_keys(messages="letters")
 @frozen
 class MailSearchResult(CommandResult):
     """The messages that one `SearchMail` call found, newest first within each inbox."""
 
-    letters: tuple[InboxMessage, ...] = ()
+    messages: tuple[InboxMessage, ...] = ()
     next: MailSearchPosition | None = None
     """Where the search continues; None when it is complete."""
     notes: tuple[str, ...] = ()

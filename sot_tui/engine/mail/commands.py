@@ -45,8 +45,8 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
     page = await context.core.run_in_thread("inbox", context.get(create_mail_service).read_inbox_page, command)
     wakes = context.get(TerminalServices).wakes
     if wakes is not None:
-        messages = tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.letters)
-        page = replace(page, letters=messages)
+        messages = tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.messages)
+        page = replace(page, messages=messages)
     return await _flag_messages_announced_to_agent(context, page)
 
 
@@ -63,9 +63,9 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
         replace(message, rung=mail.YesNoUnknown.YES)
         if message.line <= last and not message.read and message.to
         else message
-        for message in page.letters
+        for message in page.messages
     )
-    return replace(page, letters=tuple(messages))
+    return replace(page, messages=tuple(messages))
 
 
 @command_handler(mail.ReadMessage, rescan=False)

@@ -160,7 +160,7 @@ class InboxScreen(MessageListScreen):
         self._unavailable.clear()
         cached = self._messages
         if page.total < self._page.total or any(
-            message.line in cached and cached[message.line].mark != message.mark for message in page.letters
+            message.line in cached and cached[message.line].mark != message.mark for message in page.messages
         ):
             cached.clear()  # the inbox was truncated or replaced
             self._listed_up_to = 0
@@ -176,8 +176,10 @@ class InboxScreen(MessageListScreen):
         """Return the line that the caller asked for, else the first new message, else the last message."""
         if self._initial_line:
             return min(self._initial_line, page.total)
-        new = [message for message in page.letters if not (message.opened if self.is_users_own_inbox else message.read)]
-        if len(new) == len(page.letters) < page.total:
+        new = [
+            message for message in page.messages if not (message.opened if self.is_users_own_inbox else message.read)
+        ]
+        if len(new) == len(page.messages) < page.total:
             return page.total  # the whole page is new, so the first new message may be earlier: start at the end
         unopened = self._list_unopened_message_lines()
         if unopened:
@@ -219,7 +221,7 @@ class InboxScreen(MessageListScreen):
         self.update_title()
 
     def _cache_message_page(self, page: MessagePage) -> None:
-        self._messages |= {message.line: message for message in page.letters}
+        self._messages |= {message.line: message for message in page.messages}
         if len(self._messages) > MAX_CACHED_MESSAGES:
             selected = int(self.get_cached_child("index", LineList).selected_key or 0)
             near = sorted(self._messages, key=lambda line: abs(line - selected))[: MAX_CACHED_MESSAGES // 2]

@@ -127,7 +127,7 @@ class MailResultsScreen(MessageListScreen):
             self._show_results()
         while command is not None:
             batch = await self.window_state.client.run_command(command)
-            results |= {_make_message_list_key(message): message for message in batch.letters}
+            results |= {_make_message_list_key(message): message for message in batch.messages}
             for note in batch.notes:
                 self.window_state.show_error(note)
             position = batch.next

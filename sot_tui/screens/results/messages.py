@@ -30,7 +30,7 @@ async def read_task_messages(client: EngineClient, agent: AgentView) -> list[Inb
     position = None
     for _ in range(_MAX_SEARCHES):
         result = await client.run_command(SearchMail(owner=agent.address, spot=position))
-        found += result.letters
+        found += result.messages
         position = result.next
         if position is None:
             break

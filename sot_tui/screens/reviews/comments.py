@@ -145,7 +145,7 @@ class ReviewComments:
         ):
             page = await self._window_state.client.run_command(ReadInbox(handle))
             self._delivery_status |= {
-                short_hash(message.text): message_list.describe_delivery(message) for message in page.letters
+                short_hash(message.text): message_list.describe_delivery(message) for message in page.messages
             }
 
 

@@ -54,5 +54,5 @@ class RecentMessages:
             self._requested_version = None
             return
         self._owner = entry.identity
-        self._messages = page.letters
+        self._messages = page.messages
         self._on_loaded()

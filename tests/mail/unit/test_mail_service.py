@@ -64,7 +64,7 @@ def test_no_mail_is_sent_or_read_until_the_users_address_is_verified(mail, servi
     assert service.send("api", "hello").message.startswith("FAILED -> @api")
     assert not service.broadcast(SendBroadcast("hello")).succeeded
     page = service.read_inbox_page(POLL)
-    assert (mail.read("api"), page.letters, bool(page.error)) == ([], (), True)
+    assert (mail.read("api"), page.messages, bool(page.error)) == ([], (), True)
 
 
 def test_no_file_is_touched_for_an_address_that_is_a_path_or_somebody_elses(mail, service):
@@ -89,7 +89,7 @@ def test_retry_of_a_broadcast_goes_only_to_the_agent_that_missed_it(mail, servic
 
 def test_unreadable_or_busy_inbox_is_reported(mail, service, store, monkeypatch):
     mail.deliver(ME)
-    (message,) = service.read_inbox_page(ReadInbox(ME)).letters
+    (message,) = service.read_inbox_page(ReadInbox(ME)).messages
     mail.inbox(ME).unlink()
     mail.inbox(ME).symlink_to(mail.inbox(ME).name)  # a loop stops root too
     results = (*map(service.read_inbox_page, (POLL, ReadInbox(ME))), service.write_editor_file(message))
@@ -116,7 +116,7 @@ def test_message_of_a_replaced_inbox_does_not_pass_its_place_or_flag_to_another(
     mail.inbox(ME).write_text("")
     for text in replacements:
         mail.deliver(ME, text)
-    assert "no longer there" in service.read_message_body(page.letters[0]).error
+    assert "no longer there" in service.read_message_body(page.messages[0]).error
     assert service.read_inbox_page(POLL).waiting == ()
 
 
@@ -148,17 +148,17 @@ def test_message_that_was_opened_or_is_not_for_the_user_does_not_wait_for_them(m
     for fields in ({}, {}, {"to": ""}, {"to": "api"}, {"sender": ME}):
         mail.deliver(ME, **fields)
     page = service.read_inbox_page(POLL)
-    assert [message.kind for message in page.letters[2:]] == [MessageKind.BROADCAST, *[MessageKind.OTHER] * 2]
-    store.mark_message_opened(page.letters[0])
+    assert [message.kind for message in page.messages[2:]] == [MessageKind.BROADCAST, *[MessageKind.OTHER] * 2]
+    store.mark_message_opened(page.messages[0])
     service.mark_message_batch_read(page.batch)
     assert service.read_inbox_page(POLL).waiting == (2,)
-    store.mark_message_opened(page.letters[1])
+    store.mark_message_opened(page.messages[1])
     assert service.read_inbox_page(POLL).waiting == ()
 
 
 def test_control_characters_of_a_message_are_escaped_in_the_editor_file(mail, service):
     mail.deliver(ME, "text\x1b[2J", sender="anna\x1b[2J")
-    (message,) = service.read_inbox_page(ReadInbox(ME)).letters
+    (message,) = service.read_inbox_page(ReadInbox(ME)).messages
     assert "\x1b" not in Path(service.write_editor_file(message).path).read_text()
 
 
@@ -167,7 +167,7 @@ def test_search_says_when_it_leaves_out_hits(mail, store, monkeypatch):
     for sender in ("anna", "anna", "bert"):
         mail.deliver("api", "anna", sender=sender)
     result = search.search_next_mail_chunk(mail.home, store, SearchMail(sender="anna"))
-    assert ([message.line for message in result.letters], len(result.notes)) == ([2], 1)
+    assert ([message.line for message in result.messages], len(result.notes)) == ([2], 1)
     mail.inbox("api").parent.rename(mail.registry.with_name("moved"))
     assert "could not be read" in search.search_next_mail_chunk(mail.home, store, SearchMail()).notes[0]
 
@@ -228,7 +228,7 @@ async def test_message_is_not_shown_as_announced_if_the_last_notice_was_for_othe
         announced_mail.forget_last_mail_notice(mail.home, "one")
         announced_mail.try_claim_unread_mail_notice(mail.home, "one", inbox.UnreadCount(1, total))
         page = await engine.run_command(replace(POLL, handle="api", poll=False))
-        return [message.rung is YesNoUnknown.YES for message in page.letters]
+        return [message.rung is YesNoUnknown.YES for message in page.messages]
 
     mail.deliver("api")
     mail.deliver("api")

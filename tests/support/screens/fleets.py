@@ -379,9 +379,9 @@ class FakeClient:
         if callable(answer):
             return cast("T", await answer(command))
         if isinstance(command, ReadInbox) and isinstance(answer, MessagePage):
-            matching = [message for message in answer.letters if not command.before or message.line < command.before]
+            matching = [message for message in answer.messages if not command.before or message.line < command.before]
             newest = tuple(replace(message, inbox=command.handle) for message in matching[-command.newest :])
-            return cast("T", replace(answer, handle=command.handle, letters=newest, batch=7 if command.poll else 0))
+            return cast("T", replace(answer, handle=command.handle, messages=newest, batch=7 if command.poll else 0))
         return cast("T", answer)
 
     async def _run_real_handler(self, command: Command[Any]) -> object:

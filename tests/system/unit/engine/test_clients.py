@@ -168,10 +168,10 @@ async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: 
             line.what for line in events.lines
         }
         page = await do(ReadInbox("anna"))
-        assert [letter.text for letter in page.letters] == [ODD, "to all"]
-        assert (await do(ReadMessage(page.letters[0]))).text == ODD
+        assert [letter.text for letter in page.messages] == [ODD, "to all"]
+        assert (await do(ReadMessage(page.messages[0]))).text == ODD
         found = await do(SearchMail(("zwölf",)))
-        assert [letter.text for letter in found.letters] == [ODD]
+        assert [letter.text for letter in found.messages] == [ODD]
         assert isinstance(await at.engine.open_viewer("ws-none-1"), TerminalUnavailable)
 
 
@@ -185,7 +185,7 @@ async def test_cursor_moves_once_the_users_mail_is_polled_and_listed(
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await eventually(lambda: at.client.fleet.get_mail("operator-box").unread == 1, "the count")
         polled = await at.client.run_command(ReadInbox("operator-box", poll=True))
-        assert [letter.text for letter in polled.letters] == ["hello"]
+        assert [letter.text for letter in polled.messages] == ["hello"]
         assert (await at.client.run_command(MarkMessageBatchRead(polled.batch))).succeeded
         assert (comm_home / "read" / "operator-box.cursor").exists()
         await eventually(lambda: at.client.fleet.get_mail("operator-box").unread == 0, "it is read")
@@ -199,7 +199,7 @@ async def test_page_larger_than_a_frame_arrives_whole(comm_home: Path, kind: str
     (comm_home / "inbox" / "anna.jsonl").write_bytes(line * 450)
     async with client_of(kind, home, pool) as at:
         page = await at.client.run_command(ReadInbox("anna"))
-        assert [letter.text for letter in page.letters] == [text] * 450
+        assert [letter.text for letter in page.messages] == [text] * 450
 
 
 @pytest.mark.slow

@@ -149,7 +149,7 @@ async def test_only_one_of_two_dashboards_polls_the_operators_mail(comm_home: Pa
         line = frames.encode_frame("anna", "operator-box", "r", "hello", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         seen = await second.run_command(ReadInbox("operator-box", poll=True))
-        assert ([letter.text for letter in seen.letters], seen.batch, seen.error) == (["hello"], 0, "")
+        assert ([letter.text for letter in seen.messages], seen.batch, seen.error) == (["hello"], 0, "")
         assert not cursor.exists()
         polled = await first.run_command(ReadInbox("operator-box", poll=True))
         assert polled.batch

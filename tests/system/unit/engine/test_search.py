@@ -39,7 +39,7 @@ def searched(
     parts = 0
     while True:
         part = search.search_next_mail_chunk(home, store, command)
-        found += part.letters
+        found += part.messages
         notes += part.notes
         parts += 1
         if part.next is None:
