@@ -147,18 +147,20 @@ class MessageBody(ResultWithErrorField):
     """The error message; empty on success."""
 
 
+@json_keys(message="letter")
 @frozen
 class ReadMessage(Command[MessageBody], name="read_letter", access=READS):
     """Return the text of a message that was truncated in its inbox page."""
 
-    letter: InboxMessage
+    message: InboxMessage
 
 
+@json_keys(message="letter")
 @frozen
 class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRITES):
     """Record in sot-tui's state directory that the user has opened this message."""
 
-    letter: InboxMessage
+    message: InboxMessage
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when the engine refuses to run this command.
@@ -298,12 +300,13 @@ class EditorTempFile(ResultWithErrorField):
     """The error message; empty on success."""
 
 
+@json_keys(message="letter")
 @frozen
 class CreateTempFileForEditor(Command[EditorTempFile], name="lay_out", access=WRITES, if_refused="no file was made"):
     """Write `text`, or the full text of an inbox message, to a private file that the user can open in an editor."""
 
     text: str = ""
-    letter: InboxMessage | None = None
+    message: InboxMessage | None = None
 
 
 @frozen

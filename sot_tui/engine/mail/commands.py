@@ -70,7 +70,9 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
 
 @command_handler(mail.ReadMessage, rescan=False)
 async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
-    return await context.core.run_in_thread("inbox", context.get(create_mail_service).read_message_body, command.letter)
+    return await context.core.run_in_thread(
+        "inbox", context.get(create_mail_service).read_message_body, command.message
+    )
 
 
 @command_handler(mail.SearchMail, rescan=False)
@@ -90,7 +92,7 @@ async def _advance_inbox_cursor(context: CommandContext, command: mail.MarkMessa
 @command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
     return await _save_mail_state_in_thread(
-        context, partial(context.get(open_window_store).mark_message_opened, command.letter)
+        context, partial(context.get(open_window_store).mark_message_opened, command.message)
     )
 
 
@@ -111,7 +113,7 @@ async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> C
 
 @command_handler(mail.CreateTempFileForEditor, rescan=False)
 async def _write_editor_file(context: CommandContext, command: mail.CreateTempFileForEditor) -> mail.EditorTempFile:
-    message = command.letter
+    message = command.message
     if message is not None:
         return await context.core.run_in_thread("storage", context.get(create_mail_service).write_editor_file, message)
     return await context.core.run_in_thread(

@@ -450,7 +450,7 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             return
         self.mark_message_opened(message)
-        editor_file = await self.window_state.client.run_command(CreateTempFileForEditor(letter=message))
+        editor_file = await self.window_state.client.run_command(CreateTempFileForEditor(message=message))
         if editor_file.error:
             self.window_state.show_error(editor_file.error)
             return
