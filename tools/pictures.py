@@ -158,7 +158,7 @@ def _build_scene(folder: Path) -> Scene:
         sessions[make_conversation_key(session) if turn.place else make_terminal_agent_id(name)] = session
         if row := rows.get(name):
             says = f"approve Bash: {turn.text}" if turn.state == "?" else ""
-            report = row.report._replace(state=session.report.state, says=says, since=NOW - 240)
+            report = row.report._replace(state=session.report.state, summary=says, since=NOW - 240)
             rows[name] = row._replace(report=report)
     scene.viewers["docs"] = terminal(DOCS_OUTPUT)
     scene.show(scene.fleet._replace(rows=rows, sessions=sessions))

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import binascii
 
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -45,12 +46,13 @@ PARTS_LIMIT = 32
 """The maximum length of a report's text and of its other strings, and the maximum number of background tasks."""
 
 
+@json_keys(summary="says")
 class BackgroundTask(NamedTuple):
     """A sub-agent, command or question that runs alongside an agent's main turn."""
 
     id: str
     state: str
-    says: str
+    summary: str
     """The task's description, as the agent reported it."""
     since: float
     command: bool = False
@@ -59,12 +61,13 @@ class BackgroundTask(NamedTuple):
     """The port that the command listens on. A command with a port counts as a server, not as work."""
 
 
+@json_keys(summary="says")
 class StatusReport(NamedTuple):
     """An agent's most recently reported status."""
 
     state: str = ""
     """The main turn's state: one of `STATES`, or empty if none was reported."""
-    says: str = ""
+    summary: str = ""
     """The text that came with the state, such as the agent's activity or its question."""
     source: str = ""
     """Where the report was read: `REPORT`, `TITLE`, `SCREEN` and so on."""
@@ -111,10 +114,10 @@ def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> St
     app = fields.get("app", previous.app)[:NAME_LIMIT]
     if not name:
         # The text of a working agent changes with each step, which must not restart the clock.
-        is_same_state = state == previous.state and (state == WORKING or message == previous.says)
+        is_same_state = state == previous.state and (state == WORKING or message == previous.summary)
         return StatusReport(
             state=state,
-            says=message,
+            summary=message,
             source=REPORT,
             since=previous.since if is_same_state else now,
             kind=fields.get("kind", "")[:NAME_LIMIT],

@@ -49,7 +49,7 @@ def update_terminal_status(previous: TerminalStatus, source: str, text: str, now
     """Return the terminal's status updated with a new title, progress value or status report."""
     if source == report.REPORT:
         status = report.apply_osc_status_report(previous.report, text, now)
-        viewed = previous.viewed and (status.state, status.says) == (previous.report.state, previous.report.says)
+        viewed = previous.viewed and (status.state, status.summary) == (previous.report.state, previous.report.summary)
         if status != previous.report:
             return previous._replace(report=status, title="", progress="", viewed=viewed)
         return previous
@@ -103,16 +103,16 @@ def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
     Background tasks that are shell commands are marked as such, and status texts that carry no information are dropped.
     `working` becomes `done` if the text says that only background commands are still running.
     """
-    if status.state == BLOCKED and status.kind == "auth" and limit_messages.is_login_message(status.says):
+    if status.state == BLOCKED and status.kind == "auth" and limit_messages.is_login_message(status.summary):
         # No dialog is open: the turn has failed, and the agent takes the next prompt as usual.
         status = status._replace(state=ERROR, kind="")
     definition = catalog.find_agent_by_app_name(status.app) or catalog.SHELL
     parts = tuple(part._replace(command=_text_matches_regex(definition.command_part, part.id)) for part in status.parts)
-    parts = tuple(part._replace(says="") if part.says in definition.generic else part for part in parts)
-    status = status._replace(says="") if status.says in definition.generic else status
-    is_turn_over = status.state == WORKING and bool(parts) and _text_matches_regex(definition.turn_over, status.says)
+    parts = tuple(part._replace(summary="") if part.summary in definition.generic else part for part in parts)
+    status = status._replace(summary="") if status.summary in definition.generic else status
+    is_turn_over = status.state == WORKING and bool(parts) and _text_matches_regex(definition.turn_over, status.summary)
     return status._replace(
-        state=DONE if is_turn_over else status.state, parts=parts, vague=status.says == definition.vague
+        state=DONE if is_turn_over else status.state, parts=parts, vague=status.summary == definition.vague
     )
 
 

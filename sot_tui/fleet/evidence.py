@@ -339,7 +339,7 @@ def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> Derived
     was_refused_by_limit = session_report.state == ERROR and bool(evidence.usage.refused_until)
     if is_at_unnamed_dialog and was_refused_by_limit:
         # The agent opened this dialog because a usage limit refused its turn, so the failure is what counts.
-        verdict = DerivedAgentState(State.ERROR, session_report.says, session_report.source, session_report.since)
+        verdict = DerivedAgentState(State.ERROR, session_report.summary, session_report.source, session_report.since)
     if not _is_caused_by_usage_limit(evidence, verdict):
         return verdict
     return verdict._replace(state=State.LIMITED, until=_find_usage_limit_reset(evidence, verdict), fact="")
@@ -380,13 +380,13 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
     if report.state == IDLE and evidence.session_report.state == ERROR and not _tells_outcome(report):
         report = evidence.session_report
     if report.state == ERROR:
-        reason = report.says or _get_turn_failure_reason(evidence.session_report)
+        reason = report.summary or _get_turn_failure_reason(evidence.session_report)
         return DerivedAgentState(
             State.ERROR,
             reason,
             report.source,
             report.since or None,
-            agent_text=report.says,
+            agent_text=report.summary,
             is_passing=report.kind == PASSING,
         )
     busy = active_background_tasks(report, moment) if report.parts else []
@@ -459,22 +459,22 @@ def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Age
     # The dialog belongs to the agent itself, or else to one of its background tasks.
     asker = report if report.state == BLOCKED else next(part for part in report.parts if part.state == BLOCKED)
     if screen.is_blocked:
-        fallback = screen.says
+        fallback = screen.summary
     elif entry.state is State.BLOCKED:
         fallback = entry.summary
     else:
         fallback = ""
-    summary = asker.says or fallback
+    summary = asker.summary or fallback
     is_own_text_vague = asker is report and report.vague
     if is_own_text_vague and fallback:
         summary = fallback  # the report does not say what is asked, but the screen or a hook does
     summary = summary or _DIALOG_SUMMARIES.get(report.kind, "waits for your answer")
-    return DerivedAgentState(State.BLOCKED, summary, report.source, asker.since or None, asker.says)
+    return DerivedAgentState(State.BLOCKED, summary, report.source, asker.since or None, asker.summary)
 
 
 def _get_turn_failure_reason(session_report: StatusReport) -> str:
-    if session_report.state == ERROR and session_report.says:
-        return session_report.says
+    if session_report.state == ERROR and session_report.summary:
+        return session_report.summary
     return NO_REASON
 
 
@@ -483,13 +483,15 @@ def _derive_working_state(
 ) -> DerivedAgentState:
     """Return `WORKING` for a running turn, or for the background tasks in `busy` if only they still run."""
     if report.unsure:
-        summary = f"running, or asking to run: {report.says}"
+        summary = f"running, or asking to run: {report.summary}"
     elif report.state == WORKING:
-        summary = report.says or evidence.session.activity or _describe_background_tasks(busy) or evidence.status_note
+        summary = (
+            report.summary or evidence.session.activity or _describe_background_tasks(busy) or evidence.status_note
+        )
     else:
-        summary = ": ".join(filter(None, (report.says, _describe_background_tasks(busy))))
+        summary = ": ".join(filter(None, (report.summary, _describe_background_tasks(busy))))
     since = report.since if report.state == WORKING else min(part.since for part in busy)
-    return DerivedAgentState(State.WORKING, summary, report.source, since or None, report.says, unsure=report.unsure)
+    return DerivedAgentState(State.WORKING, summary, report.source, since or None, report.summary, unsure=report.unsure)
 
 
 def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusReport) -> DerivedAgentState:
@@ -501,12 +503,12 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
     session = evidence.session
     has_result = report.state == DONE or session.unseen
     state = State.DONE if has_result and not _have_hooks_recorded_latest_turn(evidence) else State.IDLE
-    reported_text = "" if report.parts else report.says
+    reported_text = "" if report.parts else report.summary
     summary = _summarize_answer(session) or reported_text or evidence.status_note
     since = session.finished if session.unseen else report.since
     verdict = _derive_state_from_registry(evidence, report.source)
     if verdict is None:
-        verdict = DerivedAgentState(state, summary, report.source, since or None, report.says)
+        verdict = DerivedAgentState(state, summary, report.source, since or None, report.summary)
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
     others = [part for part in report.parts if not part.port]
     still_running = f"still running: {_describe_background_tasks(others)}" if others else ""
@@ -574,4 +576,4 @@ def _derive_state_if_none_reported(evidence: AgentStateInputs) -> DerivedAgentSt
 
 
 def _describe_background_tasks(parts: list[BackgroundTask] | tuple[BackgroundTask, ...]) -> str:
-    return ", ".join(part.says or "work in the background" for part in parts)
+    return ", ".join(part.summary or "work in the background" for part in parts)

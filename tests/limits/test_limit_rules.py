@@ -54,7 +54,7 @@ def test_reset_when_named_in_words(words, reset):
     ],
 )
 def test_each_failure_that_is_not_a_plan_limit_is_a_separate_need(words):
-    assert len(collect_attention_items(fleet_of(*[HIT._replace(says=words)] * 2), NOW)) == 2
+    assert len(collect_attention_items(fleet_of(*[HIT._replace(summary=words)] * 2), NOW)) == 2
 
 
 def test_twenty_agents_that_stop_in_turn_give_one_need_and_one_push_until_the_next_limit():
@@ -107,10 +107,10 @@ def test_old_or_reworded_report_is_not_a_change():
     for report, states in (
         (StatusReport("done", "", REPORT, NOW - 1), []),
         (asks._replace(since=NOW + 3), [State.BLOCKED]),
-        (asks._replace(since=NOW + 3, says="rm -r?"), []),
-        (asks._replace(since=NOW + 4, says="make?"), [State.BLOCKED]),
+        (asks._replace(since=NOW + 3, summary="rm -r?"), []),
+        (asks._replace(since=NOW + 4, summary="make?"), [State.BLOCKED]),
         (StatusReport(), []),
-        (asks._replace(since=NOW + 4, says="make?"), []),
+        (asks._replace(since=NOW + 4, summary="make?"), []),
         (StatusReport("error", "", REPORT, NOW + 8), []),
         (HIT, [State.LIMITED]),
         (HIT._replace(since=NOW + 1), []),

@@ -80,7 +80,7 @@ def test_dialog_that_may_already_have_been_pushed_is_not_pushed():
 
 
 def test_push_for_a_need_is_plain_even_if_its_texts_have_markup():
-    session = SESSION._replace(title="**Fix** it", report=SESSION.report._replace(says="Run `make`?"))
+    session = SESSION._replace(title="**Fix** it", report=SESSION.report._replace(summary="Run `make`?"))
     (push,) = list_pushes(fleet(sessions={"session:claude:s1": session}))
     assert "Fix it" in push.title
     assert "Run make?" in push.body

@@ -104,11 +104,11 @@ def read_sessions(
                     summary = summary._replace(calls=())
                 session = _apply_transcript_summary(session._replace(transcript=path), summary, started_at)
             # The file says `waiting` for a menu that the user opened, too. A menu is not a request to answer.
-            if session.report.says == claude.TABLE.vague and _was_dialog_opened_by_user(
+            if session.report.summary == claude.TABLE.vague and _was_dialog_opened_by_user(
                 files, folder, session, summary, started_at
             ):
                 is_working = summary is not None and summary.turn == WORKING and summary.since >= int(started_at)
-                menu = session.report._replace(state=WORKING if is_working else IDLE, says="", kind=MENU)
+                menu = session.report._replace(state=WORKING if is_working else IDLE, summary="", kind=MENU)
                 session = session._replace(report=menu)
         yield session
 
@@ -154,7 +154,7 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
         return session
     is_limit = limit_messages.is_usage_limit_message(summary.error)
     # A usage limit may open a dialog, so the session file need not say `idle`.
-    is_in_limit_dialog = is_limit and report.says == claude.TABLE.vague
+    is_in_limit_dialog = is_limit and report.summary == claude.TABLE.vague
     if summary.turn == ERROR and (report.state == IDLE or is_in_limit_dialog):
         usage = session.usage._replace(
             refused_until=summary.limit_resets if is_limit else 0.0, continues_at_reset=summary.continues_at_reset
@@ -164,7 +164,7 @@ def _apply_transcript_summary(session: Session, summary: ConversationSummary, st
     if report.state == BLOCKED and report.kind and len(summary.calls) == 1:
         call = summary.calls[0]
         if bool(call.question) == (report.kind == "question"):
-            return session._replace(report=report._replace(says=call.question or f"approve: {call.subject}"))
+            return session._replace(report=report._replace(summary=call.question or f"approve: {call.subject}"))
     return session
 
 
@@ -233,7 +233,7 @@ def add_command_awaiting_approval(report: StatusReport, screen: str) -> StatusRe
     if match is None:
         return report
     command = " ".join(line.strip().removeprefix("│ ") for line in match["command"].split("\n"))
-    return report._replace(says=wording.to_one_line(f"approve{match['asker'] or ''}: {command}"))
+    return report._replace(summary=wording.to_one_line(f"approve{match['asker'] or ''}: {command}"))
 
 
 def read_session_status(files: CachedFileReader, folder: str, pid: int) -> StatusReport:
@@ -333,7 +333,7 @@ class BackgroundCommandFinder:
                 BackgroundTask(
                     id=str(child),
                     state=WORKING,
-                    says=command,
+                    summary=command,
                     since=first_seen.get(str(child), turn_ended),
                     command=True,
                     port=processes.find_port_of_family(child),

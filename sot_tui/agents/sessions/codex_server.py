@@ -207,7 +207,7 @@ class CodexClient:
                 BackgroundTask(
                     id=get_nested_text(item, "processId"),
                     state=WORKING,
-                    says=command,
+                    summary=command,
                     since=0.0,
                     command=True,
                     port=port,

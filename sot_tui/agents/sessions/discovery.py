@@ -268,7 +268,7 @@ class SessionScanner:
         if tmux_pane.terminal != location.terminal:  # it runs in another terminal that was launched from that pane
             return session._replace(pane="")
         report = session.report
-        if claude_files.DIALOGS.get(report.says) == "permission":
+        if claude_files.DIALOGS.get(report.summary) == "permission":
             # The session file says only that a permission is asked for. The pane's screen shows the command.
             screen = tmux_panes.capture_pane_text(location.tmux_socket, location.pane, self._environ)
             report = claude_files.add_command_awaiting_approval(report, screen)
@@ -596,9 +596,9 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         return served._replace(report=report._replace(kind=kind))
     # The server says that the thread waits, and the log's unfinished call says for what.
     if report.state == BLOCKED and logged.report.unsure:
-        return served._replace(report=report._replace(says=f"approve: {logged.report.says}"))
+        return served._replace(report=report._replace(summary=f"approve: {logged.report.summary}"))
     if logged.report.state == report.state:
-        return served._replace(report=report._replace(says=logged.report.says))
+        return served._replace(report=report._replace(summary=logged.report.summary))
     return served
 
 

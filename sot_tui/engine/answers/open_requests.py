@@ -82,7 +82,9 @@ class OpenRequests:
                     lines=(verdict.summary,),
                     options=(),
                 )
-                shown[row.id, verdict.since, verdict.summary, row.screen.says] = PendingRequestWithAgent(unread, agent)
+                shown[row.id, verdict.since, verdict.summary, row.screen.summary] = PendingRequestWithAgent(
+                    unread, agent
+                )
         self._dialogs = {key: self._dialogs.get(key, now) for key in shown}
         cutoff = now - delay
         due = [

@@ -162,7 +162,7 @@ class FinishedAgentStopper:
     async def _stop_agent(self, agent: AgentView, detached: list[str]) -> list[str]:
         """Stop an agent unless it has work again, and return all commands that were ended."""
         row = agent.workspace_id
-        background = [part.says or "a command" for part in agent.evidence.best_status_report.parts if part.command]
+        background = [part.summary or "a command" for part in agent.evidence.best_status_report.parts if part.command]
         if background and agent.evidence.session.channel == BY_SERVER:  # they are children of its server
             with suppress(RefusedError):
                 await self._core.get(TurnInterrupter).stop_background_work(agent)

@@ -55,7 +55,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
             waited.add(entry.handle)
             if is_screen_read and entry.fact == "floor" and not evidence.ended:
                 missing[entry] = entry_updates.StatusUpdate(
-                    facts.StatusSubcommand.DIALOG, (evidence.screen.says or report.says)[:MAX_LINE_CHARS]
+                    facts.StatusSubcommand.DIALOG, (evidence.screen.summary or report.summary)[:MAX_LINE_CHARS]
                 )
         elif entry.fact == "dialog":
             # A report from before the dialog opened does not show that it has closed.

@@ -313,7 +313,7 @@ def _read_screen_hints(snapshot: TerminalSnapshot, definition: AgentDefinition, 
 
 def _get_open_dialog_fingerprint(report: StatusReport) -> tuple[object, ...]:
     """Return a value that tells one dialog in an agent's status report from another; empty if none is open."""
-    return (report.says, *(part.id for part in report.parts if part.state == "blocked")) if report.is_blocked else ()
+    return (report.summary, *(part.id for part in report.parts if part.state == "blocked")) if report.is_blocked else ()
 
 
 def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:

@@ -76,7 +76,7 @@ class TurnOutcomes:
         has_report = endings.get_headline(answer_end) is not None
         if not early_ending and (self._is_in_turn or has_report):  # without a turn, other text may be a greeting
             self.answer_end = endings.keep_report(self.answer_end, answer_end)
-        report = early_ending or signal._replace(says=endings.get_headline(self.answer_end) or signal.says)
+        report = early_ending or signal._replace(summary=endings.get_headline(self.answer_end) or signal.summary)
         self._idle_report = report._replace(since=signal.since)
         if self._is_in_turn and not early_ending and (has_report or not self._is_mail_turn):
             self.finished_at = signal.since

@@ -29,7 +29,7 @@ def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
         session.turn_started or earlier.began,
         ending,
         endings.is_question(ending),
-        next((part.says or "a command" for part in hanging), ""),
+        next((part.summary or "a command" for part in hanging), ""),
         session.answer,
         session.prompted_at,
     )

@@ -88,7 +88,7 @@ async def test_previewing_a_condition_requests_no_check(scene, preview, checked)
 
 
 async def test_reset_condition_waits_for_the_time_that_the_agent_named(scene):
-    core = scene.make_core(make_fleet(make_row("error", says=f"{LIMIT} · resets 11:59pm (UTC)")))
+    core = scene.make_core(make_fleet(make_row("error", summary=f"{LIMIT} · resets 11:59pm (UTC)")))
     condition = await ConditionJudge(core).resolve(StartCondition(RESET), "/work/r")
     assert condition.at == find(core).status(NOW).until > NOW
 
@@ -198,7 +198,7 @@ TURN = StartCondition(IN_TURN)
     [
         (make_row(), queue(TURN, TURN), ["p0"]),
         (make_row("working"), queue(TURN), []),
-        (make_row("error", says=f"{LIMIT} · resets 11:59pm (UTC)"), queue(TURN), []),
+        (make_row("error", summary=f"{LIMIT} · resets 11:59pm (UTC)"), queue(TURN), []),
         (make_row(), queue(TURN, paused="by you"), []),
         (make_row(), queue(StartCondition(), TURN), []),
     ],

@@ -163,7 +163,7 @@ def test_status_signals_are_interpreted_by_the_table_of_each_agent(texts, agent,
 @pytest.mark.slow
 def test_reports_of_any_text_stay_within_bounds_and_survive_a_json_round_trip(fields):
     found = told(*(f"state={state}:id={name}:msg={words * 500}" for state, name, words in fields))
-    assert len(found.report.says) <= report.TEXT_LIMIT
+    assert len(found.report.summary) <= report.TEXT_LIMIT
     assert len(found.report.parts) <= report.PARTS_LIMIT
     assert terminal_status.terminal_status_from_json(json.loads(json.dumps(found))) == found
 

@@ -67,5 +67,5 @@ def test_subagents_request_is_settled_only_by_the_result_of_its_own_call(tmp_pat
 def test_request_that_no_hook_has_sent_takes_its_command_from_the_screen():
     report = StatusReport(BLOCKED, "permission prompt")
     dialog = " Bash command · from the bob agent\n Run it\n╌╌╌\n │ make\n │ lint\n╌╌╌\n ❯ 1. Yes\n   2. No"
-    assert claude_files.add_command_awaiting_approval(report, dialog).says == "approve from the bob agent: make lint"
+    assert claude_files.add_command_awaiting_approval(report, dialog).summary == "approve from the bob agent: make lint"
     assert claude_files.add_command_awaiting_approval(report, f"{dialog}\n Edit file\n╌╌╌\n+a\n╌╌╌\n") == report

@@ -364,7 +364,7 @@ def test_command_of_a_waiting_served_thread_is_taken_from_its_log(scene, server)
     scene.write(SOCKET)
     server.set_thread(status=WAITING)
     open_thread(scene, event("function_call", name="shell", arguments='{"cmd": "ls"}'), argv=("codex", "app-server"))
-    assert [session.report.says for session in scene.scan()] == ["approve: ls"]
+    assert [session.report.summary for session in scene.scan()] == ["approve: ls"]
 
 
 def test_thread_that_closes_while_it_is_read_is_not_an_error(server, client):

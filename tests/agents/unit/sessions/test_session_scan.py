@@ -177,7 +177,7 @@ def test_marking_a_turn_as_seen_leaves_only_the_next_one_unseen(scene):
 def test_claude_dialog_names_no_call_if_the_call_is_uncertain(scene, waiting_for, commands, pids, says):
     for pid in pids:
         start_claude(scene, prompt(), calls(*commands), pid=pid, status="waiting", waitingFor=waiting_for)
-    assert {session.report.says for session in scene.scan()} == {says}
+    assert {session.report.summary for session in scene.scan()} == {says}
 
 
 @pytest.mark.parametrize(
