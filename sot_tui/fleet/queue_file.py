@@ -90,14 +90,14 @@ class StoredPromptQueue(NamedTuple):
             for prompt in self.prompts
         )
         if self.hold == UNDELIVERED:
-            return PromptQueue(prompts, self.paused, stuck_line=line)
+            return PromptQueue(prompts, self.paused, stuck_agent_key=line)
         if self.stuck:
-            return PromptQueue(prompts, self.paused, waiting=self.stuck, stuck_line=line)
+            return PromptQueue(prompts, self.paused, waiting=self.stuck, stuck_agent_key=line)
         continuation = self.continuation
         paused = "" if continuation and not self.hold else self.paused  # that pause ends without the user
         obstacle = next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), "")
         if obstacle:
-            return PromptQueue(prompts, paused, waiting=obstacle, stuck_line=line, continuation=continuation)
+            return PromptQueue(prompts, paused, waiting=obstacle, stuck_agent_key=line, continuation=continuation)
         if self.prompts and not waiting:
             waiting = self.prompts[0].obstacle
         return PromptQueue(prompts, paused, waiting=waiting, continuation=continuation)

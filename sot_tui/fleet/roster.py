@@ -95,7 +95,9 @@ class Roster:
         self._agents: list[AgentView] = []
         # Both are built in reverse, so that the first of several with the same key wins.
         self._rows_by_address = {row.handle: row for row in reversed([*fleet.rows.values()]) if row.handle}
-        self._stuck = {queue.stuck_line: queue for queue in reversed([*fleet.queues.values()]) if queue.stuck_line}
+        self._stuck = {
+            queue.stuck_agent_key: queue for queue in reversed([*fleet.queues.values()]) if queue.stuck_agent_key
+        }
         self._rejections_below = {task_id: item for item in fleet.decisions.values() for task_id in item.followers}
         self._questions: dict[str, tuple[PendingAgentRequest, ...]] = {}
         for question in fleet.get_mail(fleet.operator).questions:

@@ -203,6 +203,7 @@ class QueuedPrompt(NamedTuple):
     when: StartCondition = NOW
 
 
+@json_keys(stuck_agent_key="stuck_line")
 class PromptQueue(NamedTuple):
     """The prompts queued for one agent, in delivery order."""
 
@@ -211,7 +212,7 @@ class PromptQueue(NamedTuple):
     """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
     waiting: str = ""
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
-    stuck_line: str = ""
+    stuck_agent_key: str = ""
     """The agent's `wire_key` if a prompt could not be delivered and the user must act."""
     continuation: Continuation | None = None
     """Set if a "continue" is queued, and no pause holds it."""

@@ -40,7 +40,7 @@ from tests.support.simulated_engine import settle
 __all__ = ["engine"]
 pytestmark = pytest.mark.guard
 
-STUCK = make_queue(stuck_line=AGENT)
+STUCK = make_queue(stuck_agent_key=AGENT)
 NIGHT = Absence(NOW - 30000, NOW)
 
 

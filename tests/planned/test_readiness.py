@@ -31,7 +31,7 @@ from tests.planned.stand_ins import (
 pytestmark = pytest.mark.guard
 
 CONTINUES = PromptQueue(continuation=Continuation())
-STUCK = make_queue(stuck_line=AGENT)
+STUCK = make_queue(stuck_agent_key=AGENT)
 TRIES = {"has_tries_left": True, "tries": 3}
 
 

@@ -86,7 +86,7 @@ def make_value(random, field, key):
         "started_tasks": StartedTask(one_of(*TASK_IDS)),
         "links": HandleSessionLink(gone=one_of(True, False)),
         "requests": request._replace(channel="hook"),
-        "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_line=one_of("", *LIST_KEYS)),
+        "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_agent_key=one_of("", *LIST_KEYS)),
     }[field]
 
 

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.guard
 RESUMED = {"state": IDLE, "check": UNCHECKED, "session": NO_TURN}
 CUT_OFF = {"interrupted": NOW - 1000}
 UNREADABLE = {"session": NO_TURN | {"agent": "own", "title": ""}}
-STUCK = make_queue("continue", paused="it was not delivered", stuck_line=AGENT)
+STUCK = make_queue("continue", paused="it was not delivered", stuck_agent_key=AGENT)
 TASK = StoredTask(make_task(), RUNNING, row=ROW, run_started=STARTED - 5000)
 SAME_RUN = TASK._replace(run_started=STARTED)
 

@@ -56,7 +56,7 @@ def test_ended_agent_needs_the_user_only_if_it_crashed(activity, reasons):
 @pytest.mark.parametrize(("stuck_line", "reasons"), [("api-box", [AttentionReason.UNDELIVERED]), ("", [])])
 def test_paused_queue_needs_the_user_only_after_a_failed_delivery(stuck_line, reasons):
     scene = Scene({"api": "o"})
-    scene.queue("api", "Go on", paused="it was paused", stuck_line=stuck_line)
+    scene.queue("api", "Go on", paused="it was paused", stuck_agent_key=stuck_line)
     assert list_reasons(scene.fleet) == reasons
 
 
@@ -158,7 +158,7 @@ def test_line_shows_a_check_review_or_hold_that_needs_attention():
     failed = make_fleet(make_row("done"), checks={"row:r": WorkCheck(CheckState.FAILED, "test_tax", turn=NOW - 100)})
     assert "test_tax" in needs.list_items_needing_user(failed, {}, NOW)[0]["text"]
     assert AgentReview(findings=2, open_findings=2).format_badge(None, None) == "2 findings"
-    queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_line="row:r")
+    queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_agent_key="row:r")
     held = make_fleet(make_row(interrupted=NOW), queues={"row:r": queue})
     assert build_display_status(held, first(held), NOW).summary == queue.paused
 
