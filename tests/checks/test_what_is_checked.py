@@ -279,7 +279,7 @@ def test_work_neither_passes_nor_fails_if_the_project_is_at_fault_or_has_no_chec
     assert work.check(stop("PROJECT"), files={"tax.py": "1\n"}).state is CheckState.NOT_RUN
     git(work.main, "config", "--unset", "sot-tui.check")
     check = work.check()
-    assert (check.state, check.project_has_none) == (CheckState.NOT_RUN, True)
+    assert (check.state, check.project_has_no_check) == (CheckState.NOT_RUN, True)
 
 
 @pytest.mark.guard

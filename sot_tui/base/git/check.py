@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 
 MAX_TRIES = 10
@@ -127,6 +128,7 @@ class WorkDoubts(NamedTuple):
     """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
 
 
+@json_keys(project_has_no_check="project_has_none")
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
@@ -159,7 +161,7 @@ class WorkCheck(NamedTuple):
     """The most that the agent has reported for its conversation, in dollars."""
     conflicts: tuple[str, ...] | None = None
     """The first few files in which the work conflicts with its base; None if that is not known."""
-    project_has_none: bool = False
+    project_has_no_check: bool = False
     """The check was not run because the project has no check."""
     evidence: PassEvidence = PassEvidence()
     turn_end: TurnEnd = TurnEnd()

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
 _BASE_FIELDS = ("branch", "base", "commit", "conflicts", "has_base_moved")
-_RESULT_FIELDS = ("state", "summary", "changed_tests", "project_has_none", "evidence", "doubts", "is_merged")
+_RESULT_FIELDS = ("state", "summary", "changed_tests", "project_has_no_check", "evidence", "doubts", "is_merged")
 
 
 class CheckRequest(NamedTuple):

@@ -277,7 +277,7 @@ def _describe_result(facts: TaskFacts) -> Finding:
         return Finding(Cause.PASSED, since=check.finished_at)
     if check.state is CheckState.NO_CHANGES:
         return Finding(Cause.NO_CHANGES, since=check.finished_at)
-    if facts.check is None or check.project_has_none:
+    if facts.check is None or check.project_has_no_check:
         return Finding(Cause.NO_CHECK, since=facts.turn_at)
     return Finding(Cause.NOT_CHECKED, check.summary, check.finished_at)
 

@@ -60,7 +60,7 @@ def _judge_result(
     if check is None:
         return ConditionVerdict(obstacle=Cause.NO_TURN.value)
     is_accepted = task.phase is Phase.ACCEPTED and check.commit
-    if check.state is CheckState.PASSED or check.project_has_none or is_accepted:
+    if check.state is CheckState.PASSED or check.project_has_no_check or is_accepted:
         return ConditionVerdict(is_met=True, repository=check.repository, base=check.branch, stack_on=check.commit)
     return ConditionVerdict(obstacle=Cause.NOT_CHECKED.value)
 

@@ -100,7 +100,7 @@ def is_fixed(merge: MergeQueueEntry, line: AgentListEntry | None) -> bool:
     is_ready = line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and check.answer_mark.is_after(
         merge.turn, merge.since
     )
-    if check.project_has_none:  # only a trial merge can speak for the work
+    if check.project_has_no_check:  # only a trial merge can speak for the work
         return is_ready and check.conflicts == ()
     return is_ready and check.state is CheckState.PASSED and not check.conflicts
 

@@ -182,7 +182,7 @@ class TurnCheck:
         tree = plan.result.tree
         base = plan.commits.start
         if not plan.settings.check:
-            self._check = self._check._replace(project_has_none=True)
+            self._check = self._check._replace(project_has_no_check=True)
             raise RefusedError(f"The project has no check; {HOW_TO_ANSWER}")
         name = inputs.find_unapproved_command(plan.common, plan.settings)
         if name:
