@@ -43,7 +43,7 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
     for stored in contents.finished:
         task = stored.task
         known = tasks.get(task.id)
-        changed_at = _allow_for_decision(fleet, task.id, known.changed_at if known else stored.run_started)
+        changed_at = _allow_for_decision(fleet, task.id, known.changed_at if known else stored.run_started_at)
         if task.id in listed or max(changed_at, task.planned_at) < since - _LONGEST_WAIT_SECS:
             continue
         outcome = _find_outcome(earlier[task.project], stored, is_known_merged=known is not None)

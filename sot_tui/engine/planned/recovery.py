@@ -81,10 +81,10 @@ class TaskRecovery:
             await self._store.save(removed=[task_id])
             return
         # A new process is working on the task, so it does not need to be prompted again.
-        if status.cause is Cause.TURN and agent.row.started != stored.run_started:
-            await self._store.save(stored._replace(run_started=agent.row.started))
+        if status.cause is Cause.TURN and agent.row.started != stored.run_started_at:
+            await self._store.save(stored._replace(run_started_at=agent.row.started))
         step = Step.LEAVE_TO_USER if status.cause is Cause.STOPPED_BY_USER else status.step
-        is_resuming = agent.row.started != stored.run_started and agent.status(now).is_starting
+        is_resuming = agent.row.started != stored.run_started_at and agent.status(now).is_starting
         if self._may_terminal_return(agent.row) or status.cause is Cause.RESUMING or is_resuming:
             self._core.get(Places).expect_turn(agent.id)
         if step not in _OUR_STEPS or step is not earlier_step or mono < since + SETTLE_SECS:
@@ -99,7 +99,7 @@ class TaskRecovery:
             await self._hold(stored, agent, f"held: {lacks}")
         else:
             await self._prompt_again(stored, agent)
-            await self._store.save(stored._replace(run_started=agent.row.started, restarts=stored.restarts + 1))
+            await self._store.save(stored._replace(run_started_at=agent.row.started, restarts=stored.restarts + 1))
 
     def _may_terminal_return(self, row: RowSnapshot) -> bool:
         """A terminal that has crashed is restarted after a pause. One that stays unreachable for longer hangs."""

@@ -108,7 +108,7 @@ class FinishedAgentStopper:
     def _is_to_be_stopped(self, agent: AgentView) -> bool:
         """Return whether a finished agent still runs from its turn. One that was resumed since is there to be read."""
         turn = get_turn(agent, self._clock.now())
-        return agent.row is not None and _is_running(agent) and turn.run_started == agent.row.started
+        return agent.row is not None and _is_running(agent) and turn.run_started_at == agent.row.started
 
     async def _has_command_just_ended(self, row: str) -> bool:
         """Look once more at a hanging command, since one that we stop counts as cut off."""

@@ -88,7 +88,7 @@ class TaskStart:
         else:
             terminal = self._rows.find_terminal(row)
             started = terminal.started_at if terminal and not self._was_begun else 0.0
-            await self._save(self._stored._replace(stage=RUNNING, row=row, run_started=started))
+            await self._save(self._stored._replace(stage=RUNNING, row=row, run_started_at=started))
             self._log("started as planned", good=True)
 
     async def _wait_for_program(self, error: _ProgramNotFound) -> None:

@@ -154,7 +154,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
         return None
     was_interrupted = agent.session is not None and agent.session.report.kind == INTERRUPTED
     # After a reboot, the log may call a turn interrupted that nobody has stopped.
-    may_be_lost = agent.started.is_looked_after and row is not None and row.started != agent.started.run_started
+    may_be_lost = agent.started.is_looked_after and row is not None and row.started != agent.started.run_started_at
     if (was_interrupted and not may_be_lost) or (row and ENDED_BY_USER in row.ended):
         return Finding(Cause.STOPPED_BY_USER, since=since)
     return Finding(Cause.CUT_OFF, status.summary, since) if agent.ended else None
@@ -185,7 +185,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
         return Recovery()
     if agent.ended:
         return Recovery(can_restart=bool(row.interrupted))
-    is_new_run = row.started != task.run_started
+    is_new_run = row.started != task.run_started_at
     if cause is Cause.CUT_OFF:
         return Recovery(can_repeat_prompt=is_new_run)
     if cause is Cause.LIMIT:  # its "continue" was lost

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -13,6 +14,7 @@ def identify_list(task: PlannedTask) -> str:
     return f"{task.planned_at!r}:{task.project}"
 
 
+@json_keys(run_started_at="run_started")
 class StartedTask(NamedTuple):
     """The planned task that an agent was started for. It is a part of `tui/tasks.json`."""
 
@@ -20,7 +22,7 @@ class StartedTask(NamedTuple):
     list_id: str = ""
     is_looked_after: bool = False
     """The task has had no result yet, so the engine gets it going again after a reboot or a kill."""
-    run_started: float = 0.0
+    run_started_at: float = 0.0
     """The start time of the agent process that was last given the work."""
     prompt_id: str = ""
     """The ids of the prompts that the engine sends for it begin with this."""

@@ -7,7 +7,7 @@ from functools import partial
 from sot_tui.base import paths
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.json_values import decode_stored, encode_value, json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
@@ -40,6 +40,7 @@ class KeptEnvironment(NamedTuple):
     """The names among `names` to which a new shell gives another value."""
 
 
+@json_keys(run_started_at="run_started")
 class StoredTask(NamedTuple):
     """A planned task, with all that the engine needs to start it, or to pick it up again after a restart."""
 
@@ -51,7 +52,7 @@ class StoredTask(NamedTuple):
     row: str = ""
     verdict: ConditionVerdict = ConditionVerdict()
     """The verdict on the task's start condition at the time when it started."""
-    run_started: float = 0.0
+    run_started_at: float = 0.0
     """The start time of the agent process that was last given the work."""
     restarts: int = 0
     keys: tuple[str, ...] = ()
@@ -120,7 +121,7 @@ class TaskFileContents(NamedTuple):
                         task.id,
                         identify_list(task),
                         is_looked_after,
-                        stored.run_started,
+                        stored.run_started_at,
                         task.prompt_id,
                         task.planned_at,
                         stored.ended_exchanges,

@@ -27,8 +27,8 @@ def get_turn(agent: AgentView, now: float) -> AgentTurn:
     """Return an agent's last turn: the recorded one, or a newer one that no engine has numbered yet."""
     session = agent.session
     turn = _follow_log(agent, session, now) if session and session.transcript else _follow_reports(agent, now)
-    if turn.has_finished and turn.run_started is None and agent.row:
-        turn = turn._replace(run_started=agent.row.started)
+    if turn.has_finished and turn.run_started_at is None and agent.row:
+        turn = turn._replace(run_started_at=agent.row.started)
     mail = agent.mail
     if turn.earlier_mail is None and turn.logged_start and (mail.unread or mail.trust is MailCountStatus.COUNTED):
         # The two times are compared only this once, so a later step of the clock hides no new mail.
@@ -94,7 +94,7 @@ def _follow_log(agent: AgentView, session: Session, now: float) -> AgentTurn:
 def _finish_logged_turn(last: AgentTurn, began: float, ended: float) -> AgentTurn:
     was_seen_running = last.logged_start == began and not last.has_finished
     turn = last if was_seen_running else AgentTurn(logged_start=began)
-    return turn._replace(state=TurnState.FINISHED, mark=TurnMark(None, ended), answered_at=ended, run_started=None)
+    return turn._replace(state=TurnState.FINISHED, mark=TurnMark(None, ended), answered_at=ended, run_started_at=None)
 
 
 def _judge_unlogged_end(agent: AgentView, session: Session, now: float) -> TurnState:

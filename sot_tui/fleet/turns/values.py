@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 
 from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 
 
@@ -16,6 +17,7 @@ class TurnState(Enum):
     """It has ended in any other way, or the agent has had no turn."""
 
 
+@json_keys(run_started_at="run_started")
 class AgentTurn(NamedTuple):
     """An agent's last turn. Its times only identify things, and are compared for equality."""
 
@@ -25,7 +27,7 @@ class AgentTurn(NamedTuple):
     """`Session.turn_started`; None if the turn is known only from status reports."""
     answered_at: float | None = None
     """`Session.answered_at`, once the log has shown its answer."""
-    run_started: float | None = None
+    run_started_at: float | None = None
     """`RowSnapshot.started` of the process in which it was found finished."""
     began_after: int | None = None
     """The number of the machine's last turn that had ended when this one began."""

@@ -32,8 +32,8 @@ RESUMED = {"state": IDLE, "check": UNCHECKED, "session": NO_TURN}
 CUT_OFF = {"interrupted": NOW - 1000}
 UNREADABLE = {"session": NO_TURN | {"agent": "own", "title": ""}}
 STUCK = make_queue("continue", paused="it was not delivered", stuck_agent_key=AGENT)
-TASK = StoredTask(make_task(), RUNNING, row=ROW, run_started=STARTED - 5000)
-SAME_RUN = TASK._replace(run_started=STARTED)
+TASK = StoredTask(make_task(), RUNNING, row=ROW, run_started_at=STARTED - 5000)
+SAME_RUN = TASK._replace(run_started_at=STARTED)
 
 
 async def look(engine, times=2, secs=SETTLE_SECS + 1):

@@ -85,7 +85,7 @@ async def test_started_task_is_running_checked_and_holds_a_slot(engine, starter,
     free = engine.core.get(Places).count_free_places()
     engine.terminals.listed += [make_row(root="/src/other"), make_row(beside="other")]
     stored = await starter.start(make_task(tries=3, review=review))
-    assert (stored.stage, stored.row, stored.run_started) == (RUNNING, ROW, STARTED)
+    assert (stored.stage, stored.row, stored.run_started_at) == (RUNNING, ROW, STARTED)
     assert (starter.agents, engine.prompts.sent, starter.continued) == ([FOLDER], ["tax"], [AGENT])
     assert (engine.core.get(CheckStore).requests[FOLDER].tries, starter.reviews) == (3, [(FOLDER, True)] * review)
     assert engine.core.get(Places).count_free_places() == free - 1
@@ -137,7 +137,7 @@ async def test_ended_agent_in_the_projects_folder_does_not_block_a_start(engine,
 async def test_start_repeated_after_a_kill_reuses_its_agent(engine, starter, phase, calls):
     engine.terminals.listed.append(make_row(phase=phase))
     stored = await starter.start(owns_folder=True)
-    assert (stored.stage, stored.run_started, starter.agents, engine.terminals.calls) == (RUNNING, 0, [], calls)
+    assert (stored.stage, stored.run_started_at, starter.agents, engine.terminals.calls) == (RUNNING, 0, [], calls)
 
 
 async def test_start_makes_no_second_worktree_after_a_kill(starter):
