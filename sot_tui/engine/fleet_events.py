@@ -139,7 +139,7 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
         case RegistryLockInspected(seen, mono, cleared):
             after = fleet._replace(
                 lock=update_lock_state_from_inspection(fleet.lock, seen, mono),
-                lock_cleared=cleared or fleet.lock_cleared,
+                last_lock_removal=cleared or fleet.last_lock_removal,
             )
         case ServiceFailed(service, message, at):
             after = _apply_service_failure(fleet, service, message, at)

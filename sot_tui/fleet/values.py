@@ -481,7 +481,9 @@ class Absence(NamedTuple):
     until: float = 0.0
 
 
-@json_keys(role="stance", read_only_reason="stance_why", mail_notice_failures="unwoken")
+@json_keys(
+    role="stance", read_only_reason="stance_why", mail_notice_failures="unwoken", last_lock_removal="lock_cleared"
+)
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
 
@@ -526,7 +528,7 @@ class Fleet(NamedTuple):
     """Pending requests by id, oldest first."""
     away: bool = False
     """Away mode is on, so hooks that hide their dialog wait for an answer from the dashboard."""
-    lock_cleared: RegistryLockRemoval | None = None
+    last_lock_removal: RegistryLockRemoval | None = None
     """Who cleared the last dead lock that this engine saw."""
     queues: Mapping[str, PromptQueue] = MappingProxyType({})
     """The non-empty prompt queues, by `AgentView.queue_key`."""

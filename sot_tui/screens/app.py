@@ -352,7 +352,7 @@ class SotApp(PatchedApp):
 
     def _was_lock_just_cleared(self) -> bool:
         """Return whether the banner about a cleared registry lock may still be shown, and has yet to expire."""
-        cleared = self.window_state.fleet.lock_cleared
+        cleared = self.window_state.fleet.last_lock_removal
         return cleared is not None and self.window_state.now() - cleared.at < ACTIVE_SECS
 
     def _refresh_screens(self) -> None:

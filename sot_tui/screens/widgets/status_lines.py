@@ -67,7 +67,7 @@ class StuckLockBanner(show.SanitizedTextWidget):
     def update_text(self) -> None:
         """Show the banner if the lock is stuck or was just cleared; otherwise hide it."""
         lock = self._window_state.fleet.lock
-        cleared = self._window_state.fleet.lock_cleared
+        cleared = self._window_state.fleet.last_lock_removal
         self.display = lock.is_stuck or (
             cleared is not None and 0 <= self._window_state.now() - cleared.at < LOCK_CLEARED_NOTICE_SECS
         )

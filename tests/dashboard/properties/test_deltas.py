@@ -222,7 +222,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     keeps_decisions=st.booleans(),
     allowed=st.tuples(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),
-    lock_cleared=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
+    last_lock_removal=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )
 
 

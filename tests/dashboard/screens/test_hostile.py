@@ -228,7 +228,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
         client.show(client.fleet._replace(lock=lock._replace(dead=False)))
         await pilot.pause()
         painted(pilot)
-        client.show(fleet(lock_cleared=RegistryLockRemoval(text, text, NOW)))
+        client.show(fleet(last_lock_removal=RegistryLockRemoval(text, text, NOW)))
         await pilot.press("escape", "escape")
         painted(pilot)
         await pilot.press("question_mark")

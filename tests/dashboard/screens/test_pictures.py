@@ -34,7 +34,7 @@ ME = "operator-box"
 PLAIN = fleet()
 LOCKED = fleet(lock=DEAD_HOLDER_LOCK)
 FAR = fleet(lock=OTHER_MACHINE_LOCK)
-CLEARED = fleet(lock_cleared=RegistryLockRemoval(DEAD_HOLDER_LOCK.record, "another process (box pid 4390)", NOW))
+CLEARED = fleet(last_lock_removal=RegistryLockRemoval(DEAD_HOLDER_LOCK.record, "another process (box pid 4390)", NOW))
 BROKEN = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents"
 )

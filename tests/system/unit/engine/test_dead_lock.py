@@ -97,9 +97,9 @@ async def test_dead_lock_stays_while_a_window_is_open_until_something_clears_it(
                 home.clock.wall = 3600
             case "closed":
                 await window.close()
-        await eventually(lambda: engine.fleet.lock_cleared, "who cleared it")
-        assert engine.fleet.lock_cleared.record == record
-        assert engine.fleet.lock_cleared.by.startswith(by)
+        await eventually(lambda: engine.fleet.last_lock_removal, "who cleared it")
+        assert engine.fleet.last_lock_removal.record == record
+        assert engine.fleet.last_lock_removal.by.startswith(by)
 
 
 @pytest.mark.local_disk
@@ -107,7 +107,7 @@ async def test_stamp_clears_a_dead_lock_if_the_setting_is_auto(comm_home):
     Path(paths.config_folder(os.environ)).mkdir()
     Path(paths.settings_file(os.environ)).write_text('clear_dead_locks = "auto"\n')
     async with watching(comm_home) as (engine, _):
-        await eventually(lambda: engine.fleet.lock_cleared, "a stamp")
+        await eventually(lambda: engine.fleet.last_lock_removal, "a stamp")
 
 
 @pytest.mark.slow
