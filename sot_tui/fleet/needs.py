@@ -161,7 +161,7 @@ def _serialize_pending_request(
         "title": request.title,
         "text": "\n".join(line.replace("\n", "␊") for line in request.lines),
         "answers": _serialize_answers(request),
-        "several": request.several,
+        "several": request.is_multi_select,
         "words": request.words or None,
         "door": channel or None,
         "where": where or None,

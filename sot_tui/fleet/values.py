@@ -226,7 +226,7 @@ class PromptQueue(NamedTuple):
 NO_QUEUE = PromptQueue()
 
 
-@json_keys(channel="door")
+@json_keys(channel="door", is_multi_select="several")
 class PendingAgentRequest(NamedTuple):
     """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
@@ -243,7 +243,7 @@ class PendingAgentRequest(NamedTuple):
     options: tuple[str, ...]
     words: str = ""
     """The meaning of a free-text answer; empty if free text is not accepted."""
-    several: bool = False
+    is_multi_select: bool = False
     """More than one option may be chosen."""
     asker: str = ""
     """The sub-agent that asks; empty for the session itself."""

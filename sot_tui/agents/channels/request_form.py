@@ -64,7 +64,7 @@ class RequestForm(NamedTuple):
     """The label of the free-text answer; empty if the form takes none."""
     submit: Callable[[Sequence[int], str], RequestForm | ReplyToAgentRequest]
     """Takes the chosen options (0-based) or free text, and returns the reply or the next question."""
-    several: bool = False
+    is_multi_select: bool = False
     """Whether several options may be chosen together."""
     effects: tuple[str, ...] = ()
     """This field and those below it are copied to `fleet.values.PendingAgentRequest`, which describes them."""
@@ -96,7 +96,7 @@ class RequestForm(NamedTuple):
         """
         options = (f"- {option}" for option in self.options if self.kind == QUESTION)
         lines = (*self.lines, *options)
-        form = self._replace(lines=lines, options=(), effects=(), words="", several=False)
+        form = self._replace(lines=lines, options=(), effects=(), words="", is_multi_select=False)
         if form.fits_size_limits:
             return form
         note = "This request is too long to show here in full."
@@ -169,7 +169,7 @@ def build_question_form(
         options=tuple(map(_describe_option, offered)),
         words=OWN_WORDS,
         submit=answer_current_question,
-        several=get_nested_value(current, "multiSelect") is True,
+        is_multi_select=get_nested_value(current, "multiSelect") is True,
         effects=(CHOICE,) * len(offered),
         refusal=refusal_reply,
     )

@@ -72,7 +72,7 @@ class PendingRequest:
             lines=tuple(map(_escape_invisible_characters, form.lines)),
             options=tuple(map(_escape_invisible_characters, form.options)),
             words=form.words,
-            several=form.several,
+            is_multi_select=form.is_multi_select,
             asker=self.asker[:NAME_LIMIT],
             pid=self.pid,
             effects=form.effects,
@@ -225,7 +225,7 @@ def parse_chosen_option_indexes(request: PendingAgentRequest, command: AnswerAge
         raise RefusedError(f"{request.id} is answered by keys, so it takes a number and no words")
     if len(command.text) > MAX_ANSWER_CHARS:
         raise RefusedError(f"an answer has up to {MAX_ANSWER_CHARS:,} characters")
-    if len(numbers) > 1 and not request.several:
+    if len(numbers) > 1 and not request.is_multi_select:
         raise RefusedError(f"{request.id} takes only one answer")
     hint = ", and takes words" if request.words else ""
     for number in numbers:

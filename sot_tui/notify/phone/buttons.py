@@ -164,9 +164,9 @@ def _build_question_push(
     truncated gets no buttons.
     """
     labels = _format_button_labels(
-        {number: f"Only {label}" if request.several else label for number, label in options.items()}
+        {number: f"Only {label}" if request.is_multi_select else label for number, label in options.items()}
     )
-    has_more = request.several or len(labels) < len(request.options)
+    has_more = request.is_multi_select or len(labels) < len(request.options)
     if not labels:
         body = f"{full_text}\n{_AT_DESK}"
     elif has_more:

@@ -44,8 +44,8 @@ class TextAnswerDialog(Dialog[bool]):
 
     def compose(self) -> ComposeResult:
         request = self._request
-        options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.several]
-        meaning = "Numbers like 1,3, or your own words" if request.several else request.words
+        options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.is_multi_select]
+        meaning = "Numbers like 1,3, or your own words" if request.is_multi_select else request.words
         with Vertical(id="own"):
             yield show.make_text_line(f"{self._line.caption}: {request.title}", "b", id="own-question")
             yield show.SanitizedTextWidget(
@@ -77,7 +77,7 @@ class TextAnswerDialog(Dialog[bool]):
 
     async def _send_answer(self, text: str) -> None:
         window_state = self.window_state
-        by_number = self._request.several and re.fullmatch(r"[1-9]([, ]+[1-9])*", text) is not None
+        by_number = self._request.is_multi_select and re.fullmatch(r"[1-9]([, ]+[1-9])*", text) is not None
         keys = tuple(filter(str.isdecimal, text)) if by_number else ()
         try:
             outcome = await sending.send_answer(window_state, self._line, self._question, keys, "" if keys else text)

@@ -79,7 +79,7 @@ class QuestionAnswerer:
             return []
         can_tick = (
             shown_question.question is not None
-            and shown_question.question.request.several
+            and shown_question.question.request.is_multi_select
             and self._are_answers_visible
         )
         step = "" if shown_question.fully_visible or can_tick else "show question"

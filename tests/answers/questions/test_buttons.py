@@ -103,4 +103,7 @@ def test_push_says_that_a_choice_has_no_button():
 
 
 def test_button_of_a_multiple_choice_question_says_that_it_chooses_only_one():
-    assert compose(kind="question", options=("Red", "Blue"), several=True).labels == {1: "Only Red", 2: "Only Blue"}
+    assert compose(kind="question", options=("Red", "Blue"), is_multi_select=True).labels == {
+        1: "Only Red",
+        2: "Only Blue",
+    }

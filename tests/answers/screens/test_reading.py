@@ -48,12 +48,12 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
             screen.action_answer("1")
             assert not chosen
             many = ASKED._replace(options=("No, " + "really " * 40,) * 8)
-            for request in (many, many._replace(several=True)):
+            for request in (many, many._replace(is_multi_select=True)):
                 screen._question = questions.question_from_request(request)
                 screen.on_resize()
                 screen.action_answer("8")
                 assert (chosen, state.ticks.list_ticked_option_keys(screen._question)) == ([], ())
-            screen._question = questions.question_from_request(ASKED._replace(several=True))
+            screen._question = questions.question_from_request(ASKED._replace(is_multi_select=True))
             screen.on_resize()
             screen.action_answer(questions.SUBMIT_KEY)
             assert (chosen, state.last_outcome.message) == ([], guards.NOTHING_TICKED)

@@ -91,7 +91,7 @@ async def test_key_does_not_answer_a_request_that_was_just_replaced(monkeypatch)
 async def test_hostile_request_text_is_displayed_and_not_interpreted():
     words = "[/b]\x1b[2J\x9b\u202e\r\n1  No"
     async with open_fleet(
-        (80, 24), asking(title=words, lines=(words,), options=(words,), asker=words, several=True)
+        (80, 24), asking(title=words, lines=(words,), options=(words,), asker=words, is_multi_select=True)
     ) as pilot:
         in_list = text(pilot)
         assert await answers_after(pilot, "2") == []

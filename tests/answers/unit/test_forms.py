@@ -51,7 +51,7 @@ def test_permission_suggestion_is_named_in_full_and_sent_back_unchanged(change, 
 def test_agent_gets_the_answers_to_two_questions_at_once():
     given = {"questions": QUESTIONS}
     by_hook = hook_forms.form_from_hook_request("claude", {"tool_name": "AskUserQuestion", "tool_input": given})
-    assert (by_hook.title, by_hook.several) == ("Which? (1 of 2)", True)
+    assert (by_hook.title, by_hook.is_multi_select) == ("Which? (1 of 2)", True)
     assert [
         one.submit([0, 1], "").submit([], "so").data
         for one in (by_hook, server_forms.form_from_codex_request(QUESTION, given))

@@ -61,7 +61,7 @@ def test_diff_that_does_not_match_its_paths_or_header_is_not_shortened(path, hea
 
 def test_ticks_are_cleared_if_a_question_changes_but_keeps_its_id():
     ticks = TickedOptions()
-    question = questions.question_from_request(REQUEST._replace(several=True))
+    question = questions.question_from_request(REQUEST._replace(is_multi_select=True))
     ticks.toggle(question, "1")
     changed = questions.question_from_request(question.request._replace(options=("No", "Yes")))
     assert [ticks.list_ticked_option_keys(shown) for shown in (question, changed)] == [("1",), ()]
