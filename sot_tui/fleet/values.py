@@ -362,6 +362,7 @@ class RegistryLockPhase(Enum):
     UNREADABLE = "could not be read"
 
 
+@json_keys(inspection_count="looks")
 class RegistryLockState(NamedTuple):
     """The registry lock as last inspected. Inspecting neither takes the lock nor writes anything."""
 
@@ -378,7 +379,7 @@ class RegistryLockState(NamedTuple):
     """A description of the evidence that the holder is alive or dead."""
     recovery: str = ""
     """The next step, word for word as the FAILED line gives it; empty when the lock is free."""
-    looks: int = 0
+    inspection_count: int = 0
     """The number of consecutive inspections that found this same record."""
     first_mono: float = 0.0
     """The monotonic time of the first of those inspections."""
@@ -400,7 +401,7 @@ class RegistryLockState(NamedTuple):
         """
         return (
             self.phase not in {RegistryLockPhase.UNKNOWN, RegistryLockPhase.FREE}
-            and self.looks > 1
+            and self.inspection_count > 1
             and self.age_s >= STUCK_LOCK_SECS
         )
 
@@ -415,10 +416,10 @@ def update_lock_state_from_inspection(
     if current.phase is RegistryLockPhase.FREE:
         return current
     if (current.phase, current.record) != (previous.phase, previous.record):
-        return current._replace(looks=1, first_mono=mono)
+        return current._replace(inspection_count=1, first_mono=mono)
     # The file's age depends on the file server's clock, while the observed time uses our own.
     age = max(current.age_s, mono - previous.first_mono)
-    return current._replace(looks=previous.looks + 1, first_mono=previous.first_mono, age_s=age)
+    return current._replace(inspection_count=previous.inspection_count + 1, first_mono=previous.first_mono, age_s=age)
 
 
 class RegistryLockRemoval(NamedTuple):

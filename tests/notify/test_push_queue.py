@@ -60,7 +60,7 @@ def test_mail_queued_twice_is_pushed_once_with_a_plain_title():
 
 @pytest.mark.parametrize("looks", [1, 2])
 def test_old_lock_that_was_seen_only_once_is_not_pushed(looks):
-    lock = DEAD_HOLDER_LOCK._replace(age_s=600.0, looks=looks)
+    lock = DEAD_HOLDER_LOCK._replace(age_s=600.0, inspection_count=looks)
     assert len(engine_pushes.queue_push_if_registry_lock_stuck(EMPTY, lock, "box", NOW).waiting) == looks - 1
 
 

@@ -85,7 +85,7 @@ class MessageFolderScanner:
     async def scan_now(self) -> None:
         """Read the registry, its lock and every inbox. The event of a file that was just written may be late."""
         await self._read_registry_and_landings()
-        if self._core.fleet.lock.looks == 1:  # only a second look tells a stuck lock from a brief write
+        if self._core.fleet.lock.inspection_count == 1:  # only a second look tells a stuck lock from a brief write
             await asyncio.sleep(LOCK_RECHECK_SECS)
             await self._read_registry_and_landings()
         self._mailboxes.check_all_next()

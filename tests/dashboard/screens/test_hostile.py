@@ -202,7 +202,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
         dead=True,
         verdict=text,
         recovery=text,
-        looks=3,
+        inspection_count=3,
         looked_at=NOW,
     )
     client = FakeClient(

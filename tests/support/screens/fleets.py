@@ -98,7 +98,7 @@ DEAD_HOLDER_LOCK = RegistryLockState(
     dead=True,
     verdict="dead: same boot, pid 4121 is gone",
     recovery="If it is dead, run any comm command on box.",
-    looks=3,
+    inspection_count=3,
     looked_at=NOW,
 )
 OTHER_MACHINE_LOCK = DEAD_HOLDER_LOCK._replace(

@@ -163,7 +163,7 @@ def test_operator_with_mail_has_mail_as_the_reason_for_attention() -> None:
 
 
 def test_needs_are_listed_with_the_lock_first_and_then_the_oldest() -> None:
-    lock = RegistryLockState(RegistryLockPhase.HELD, age_s=4, looks=2, looked_at=NOW)
+    lock = RegistryLockState(RegistryLockPhase.HELD, age_s=4, inspection_count=2, looked_at=NOW)
     entries: dict[str, object] = {
         "new": BLOCKED | {"status_at": format_timestamp(NOW - 5)},
         "old": DONE | {"status_at": format_timestamp(NOW - 500)},
@@ -203,15 +203,25 @@ def test_counts_cover_every_state_and_the_mail_of_the_operator() -> None:
 @pytest.mark.parametrize(
     ("lock", "wedged"),
     [
-        pytest.param(RegistryLockState(RegistryLockPhase.HELD, age_s=2.0, looks=2), True, id="two-seconds-seen-twice"),
-        pytest.param(RegistryLockState(RegistryLockPhase.HELD, age_s=1.9, looks=9), False, id="not-yet"),
         pytest.param(
-            RegistryLockState(RegistryLockPhase.HELD, age_s=3600, looks=1), False, id="old-by-its-file-but-seen-once"
+            RegistryLockState(RegistryLockPhase.HELD, age_s=2.0, inspection_count=2), True, id="two-seconds-seen-twice"
         ),
-        pytest.param(RegistryLockState(RegistryLockPhase.FREE, age_s=9, looks=9), False, id="free"),
-        pytest.param(RegistryLockState(RegistryLockPhase.OLDER_VERSION, age_s=9, looks=2), True, id="older-version"),
-        pytest.param(RegistryLockState(RegistryLockPhase.UNPARSABLE, age_s=9, looks=2), True, id="unparsable"),
-        pytest.param(RegistryLockState(RegistryLockPhase.UNREADABLE, age_s=9, looks=2), True, id="unreadable"),
+        pytest.param(RegistryLockState(RegistryLockPhase.HELD, age_s=1.9, inspection_count=9), False, id="not-yet"),
+        pytest.param(
+            RegistryLockState(RegistryLockPhase.HELD, age_s=3600, inspection_count=1),
+            False,
+            id="old-by-its-file-but-seen-once",
+        ),
+        pytest.param(RegistryLockState(RegistryLockPhase.FREE, age_s=9, inspection_count=9), False, id="free"),
+        pytest.param(
+            RegistryLockState(RegistryLockPhase.OLDER_VERSION, age_s=9, inspection_count=2), True, id="older-version"
+        ),
+        pytest.param(
+            RegistryLockState(RegistryLockPhase.UNPARSABLE, age_s=9, inspection_count=2), True, id="unparsable"
+        ),
+        pytest.param(
+            RegistryLockState(RegistryLockPhase.UNREADABLE, age_s=9, inspection_count=2), True, id="unreadable"
+        ),
         pytest.param(RegistryLockState(), False, id="not-looked-at"),
     ],
 )

@@ -128,7 +128,9 @@ async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_siz
 async def test_banner_changes_the_size_of_a_focused_terminal_but_not_of_a_new_one():
     async with open_scene({"a": "o"}, (200, 60)) as one:
         free = one.engine.fleet
-        one.engine.show(free._replace(lock=free.lock._replace(phase=RegistryLockPhase.UNREADABLE, looks=2, age_s=3.0)))
+        one.engine.show(
+            free._replace(lock=free.lock._replace(phase=RegistryLockPhase.UNREADABLE, inspection_count=2, age_s=3.0))
+        )
         await one.until(lambda: one.nav.query_one("#banners").outer_size.height == 1)
         assert one.nav.terminal_size() == (120, 50)
         await press(one, "enter")

@@ -98,12 +98,12 @@ def test_last_good_count_stays_if_mail_cannot_be_counted(trust: MailCountStatus)
 
 def test_seeing_the_same_lock_record_again_raises_its_count_and_age() -> None:
     fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD, 102.5))
-    assert (fleet.lock.looks, fleet.lock.age_s, fleet.lock.is_stuck) == (2, 2.5, True)
+    assert (fleet.lock.inspection_count, fleet.lock.age_s, fleet.lock.is_stuck) == (2, 2.5, True)
 
 
 def test_counting_restarts_for_another_lock_holder() -> None:
     fleet = folded(RegistryLockInspected(HELD, 100.0), RegistryLockInspected(HELD._replace(record="other"), 103.0))
-    assert (fleet.lock.looks, fleet.lock.is_stuck) == (1, False)
+    assert (fleet.lock.inspection_count, fleet.lock.is_stuck) == (1, False)
 
 
 def test_one_sighting_of_an_old_lock_file_raises_no_banner() -> None:
