@@ -161,7 +161,7 @@ def _strip_fields_changing_every_poll(fleet: Fleet) -> tuple[Fleet, bool]:
     lock = (
         _FREE if fleet.lock.inspection_count == 1 else fleet.lock
     )  # a lock seen only once is probably a write in progress
-    untimed_lock = lock._replace(age_s=0.0, inspection_count=0, first_mono=0.0, looked_at=0.0)
+    untimed_lock = lock._replace(age_s=0.0, inspection_count=0, first_mono=0.0, inspected_at=0.0)
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.is_stuck
 
 

@@ -362,7 +362,7 @@ class RegistryLockPhase(Enum):
     UNREADABLE = "could not be read"
 
 
-@json_keys(inspection_count="looks")
+@json_keys(inspection_count="looks", inspected_at="looked_at")
 class RegistryLockState(NamedTuple):
     """The registry lock as last inspected. Inspecting neither takes the lock nor writes anything."""
 
@@ -372,7 +372,7 @@ class RegistryLockState(NamedTuple):
     holder: str = ""
     """`<host> pid <pid> start <tick>`; empty when no record names one."""
     age_s: float = 0.0
-    """Seconds held at `looked_at`: the larger of the file's age and the time we have observed it."""
+    """Seconds held at `inspected_at`: the larger of the file's age and the time we have observed it."""
     dead: bool = False
     """This machine has proved the holder dead. Recover is only offered in that case."""
     verdict: str = ""
@@ -383,10 +383,10 @@ class RegistryLockState(NamedTuple):
     """The number of consecutive inspections that found this same record."""
     first_mono: float = 0.0
     """The monotonic time of the first of those inspections."""
-    looked_at: float = 0.0
+    inspected_at: float = 0.0
 
     def held_seconds(self, now: float) -> float:
-        return max(self.age_s, self.age_s + now - self.looked_at)
+        return max(self.age_s, self.age_s + now - self.inspected_at)
 
     @property
     def status_label(self) -> str:

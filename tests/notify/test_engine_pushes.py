@@ -576,7 +576,7 @@ async def test_stuck_lock_is_pushed_once_even_across_a_restart(comm_home: Path, 
     home = put_entries(comm_home)
     now = home.clock.now()
     wedged = RegistryLockState(
-        RegistryLockPhase.HELD, "r", "lab pid 7 start 9", 200, verdict="not here", inspection_count=3, looked_at=now
+        RegistryLockPhase.HELD, "r", "lab pid 7 start 9", 200, verdict="not here", inspection_count=3, inspected_at=now
     )
     fleet = Fleet(home=home.path, host="box", lock=wedged, mail={OPERATOR: InboxSummary(MailCountStatus.COUNTED)})
     for _ in range(2):

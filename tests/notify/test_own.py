@@ -22,7 +22,7 @@ DEAD = RegistryLockState(
     dead=True,
     verdict="it is dead",
     inspection_count=2,
-    looked_at=NOW,
+    inspected_at=NOW,
 )
 
 
@@ -116,7 +116,7 @@ def test_lock_held_too_long_is_pushed_once_until_it_has_been_free() -> None:
     "phase", [RegistryLockPhase.UNPARSABLE, RegistryLockPhase.OLDER_VERSION, RegistryLockPhase.UNREADABLE]
 )
 def test_lock_with_an_unknown_holder_is_pushed_too(phase: RegistryLockPhase) -> None:
-    strange = RegistryLockState(phase, age_s=100, inspection_count=2, looked_at=NOW)
+    strange = RegistryLockState(phase, age_s=100, inspection_count=2, inspected_at=NOW)
     grip = "Unreadable" if phase is RegistryLockPhase.UNREADABLE else "Held"
     assert (
         engine_pushes.queue_push_if_registry_lock_stuck(PushQueueState(), strange, "box", NOW).waiting[0].body

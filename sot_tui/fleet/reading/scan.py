@@ -82,7 +82,7 @@ def convert_inspection_to_lock_state(
         dead=inspection.provable,
         verdict=inspection.verdict,
         recovery=inspection.recovery,
-        looked_at=home.clock.now(),
+        inspected_at=home.clock.now(),
     )
 
 

@@ -203,7 +203,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
         verdict=text,
         recovery=text,
         inspection_count=3,
-        looked_at=NOW,
+        inspected_at=NOW,
     )
     client = FakeClient(
         fleet(

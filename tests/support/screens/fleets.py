@@ -99,7 +99,7 @@ DEAD_HOLDER_LOCK = RegistryLockState(
     verdict="dead: same boot, pid 4121 is gone",
     recovery="If it is dead, run any comm command on box.",
     inspection_count=3,
-    looked_at=NOW,
+    inspected_at=NOW,
 )
 OTHER_MACHINE_LOCK = DEAD_HOLDER_LOCK._replace(
     record="laptop:77aa:0c0c:4026531836:90:12",

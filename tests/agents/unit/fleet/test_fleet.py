@@ -163,7 +163,7 @@ def test_operator_with_mail_has_mail_as_the_reason_for_attention() -> None:
 
 
 def test_needs_are_listed_with_the_lock_first_and_then_the_oldest() -> None:
-    lock = RegistryLockState(RegistryLockPhase.HELD, age_s=4, inspection_count=2, looked_at=NOW)
+    lock = RegistryLockState(RegistryLockPhase.HELD, age_s=4, inspection_count=2, inspected_at=NOW)
     entries: dict[str, object] = {
         "new": BLOCKED | {"status_at": format_timestamp(NOW - 5)},
         "old": DONE | {"status_at": format_timestamp(NOW - 500)},

@@ -236,7 +236,7 @@ def test_json_gives_null_and_a_reason_instead_of_0_for_uncounted_mail() -> None:
 def test_json_gives_no_age_for_a_free_registry_lock() -> None:
     fleet = fleet_of()
     for phase, age in ((RegistryLockPhase.FREE, None), (RegistryLockPhase.HELD, 42)):
-        lock = RegistryLockState(phase, age_s=30.0, looked_at=NOW - 12)
+        lock = RegistryLockState(phase, age_s=30.0, inspected_at=NOW - 12)
         assert as_json.serialize_fleet(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
 
 
