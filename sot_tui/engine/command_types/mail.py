@@ -309,11 +309,12 @@ class CreateTempFileForEditor(Command[EditorTempFile], name="lay_out", access=WR
     message: InboxMessage | None = None
 
 
+@json_keys(path="sheet")
 @frozen
 class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITES, if_refused=""):
     """Read the file that an editor has saved, and remove it."""
 
-    sheet: EditorTempFile
+    path: EditorTempFile
 
 
 @frozen

@@ -126,7 +126,7 @@ async def _read_and_remove_editor_file(
     context: CommandContext, command: mail.ReadAndDeleteEditorFile
 ) -> mail.MessageBody:
     return await context.core.run_in_thread(
-        "storage", context.get(open_window_store).read_and_remove_editor_file, command.sheet
+        "storage", context.get(open_window_store).read_and_remove_editor_file, command.path
     )
 
 
