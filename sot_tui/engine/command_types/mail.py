@@ -199,6 +199,7 @@ class MailSearchResult(CommandResult):
         return cls(notes=(reason,))
 
 
+@json_keys(position="spot")
 @frozen
 class SearchMail(Command[MailSearchResult], name="search", access=READS):
     """Search the next part of all inboxes. To continue, pass `MailSearchResult.next`. Nothing is marked as read."""
@@ -209,7 +210,7 @@ class SearchMail(Command[MailSearchResult], name="search", access=READS):
     """Only messages from this sender."""
     owner: str = ""
     """Only messages in this handle's inbox, or sent by it."""
-    spot: MailSearchPosition | None = None
+    position: MailSearchPosition | None = None
 
 
 @json_keys(succeeded="good", message="sentence")

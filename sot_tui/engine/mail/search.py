@@ -31,7 +31,7 @@ _INBOX_SUFFIX = ".jsonl"
 
 def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: SearchMail) -> MailSearchResult:
     """Scan the next chunk of the inboxes, and return its hits and the position at which to continue."""
-    position = command.spot
+    position = command.position
     if position is None:
         try:
             position = MailSearchPosition(tuple(list_inboxes(home, command.owner)))

@@ -137,7 +137,7 @@ class MailResultsScreen(MessageListScreen):
             if fresh:
                 self._progress = f"{position.seen} of {position.seen + len(position.left)} inboxes …"
                 self._show_results()
-            command = replace(command, spot=position)
+            command = replace(command, position=position)
         self._messages = results
         self._show_results()
 

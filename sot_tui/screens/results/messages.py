@@ -29,7 +29,7 @@ async def read_task_messages(client: EngineClient, agent: AgentView) -> list[Inb
     found: list[InboxMessage] = []
     position = None
     for _ in range(_MAX_SEARCHES):
-        result = await client.run_command(SearchMail(owner=agent.address, spot=position))
+        result = await client.run_command(SearchMail(owner=agent.address, position=position))
         found += result.messages
         position = result.next
         if position is None:

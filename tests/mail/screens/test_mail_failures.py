@@ -199,7 +199,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
 
         monkeypatch.setattr(mail_search, "MAX_RESULTS", 2)
         part = MailSearchResult((first, second), MailSearchPosition(("a",)), ("a is unreadable",))
-        engine.answers[SearchMail] = lambda command: asyncio.sleep(0, MailSearchResult() if command.spot else part)
+        engine.answers[SearchMail] = lambda command: asyncio.sleep(0, MailSearchResult() if command.position else part)
         await show(one, mail_search.SentMessagesScreen(window, ME))
         assert (window.last_outcome.message, "stopped at" in one.widget_text("#mail-title")) == (
             "a is unreadable",

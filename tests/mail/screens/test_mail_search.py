@@ -189,7 +189,7 @@ async def test_search_delivers_hits_in_parts_and_leaving_ends_it() -> None:
         assert "inboxes …" in str(app.screen.query_one("#mail-title").render())
         first, second = client.commands_of_type(SearchMail)[:2]
         assert first == SearchMail(("x",))
-        assert second == SearchMail(("x",), spot=MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=1))
+        assert second == SearchMail(("x",), position=MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=1))
         await pilot.press("escape", "escape")
         await pilot.pause()
         asked = parts[0]

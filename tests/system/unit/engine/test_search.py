@@ -44,7 +44,7 @@ def searched(
         parts += 1
         if part.next is None:
             return found, notes, parts
-        assert part.next != command.spot
+        assert part.next != command.position
         command = SearchMail(command.words, sender, owner, part.next)
 
 

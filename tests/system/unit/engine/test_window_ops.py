@@ -177,7 +177,7 @@ def test_each_listed_command_can_be_named_and_read_back() -> None:
         MarkTurnSeen("h"),
         ReadInbox("h", poll=True),
         ReadMessage(LETTER),
-        SearchMail(("a",), spot=MailSearchPosition(("h", "i"), None, 1, 2)),
+        SearchMail(("a",), position=MailSearchPosition(("h", "i"), None, 1, 2)),
         SendBroadcast("x", ("a", "b")),
         SaveDraft(SavedDraft("s", "h", "text", left=("a",))),
         CreateTempFileForEditor("x", LETTER),
