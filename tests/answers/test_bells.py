@@ -39,7 +39,7 @@ async def test_dashboard_knows_that_a_bell_has_announced_a_message(claude, bell,
     assert claude.hook("bell", file_path=bell).result() == WOKEN
     async with joined_dashboard(comm_home) as opened:
         await opened.until(lambda: "Api-box" in opened.fleet.sessions)
-        assert [one.rung for one in (await opened.engine.run_command(ReadInbox("Api-box"))).messages] == [
+        assert [one.was_woken for one in (await opened.engine.run_command(ReadInbox("Api-box"))).messages] == [
             YesNoUnknown.YES
         ]
 

@@ -57,6 +57,7 @@ class YesNoUnknown(Enum):
     UNKNOWN = "not known"
 
 
+@json_keys(was_woken="rung")
 @dataclass(frozen=True, slots=True)
 class InboxMessage:
     """One complete line of an inbox. All of its text is untrusted."""
@@ -81,7 +82,7 @@ class InboxMessage:
     """The length of the whole text."""
     opened: bool = False
     """Whether the user has opened the message. Only the dashboard tracks this; sessions do not see it."""
-    rung: YesNoUnknown = YesNoUnknown.UNKNOWN
+    was_woken: YesNoUnknown = YesNoUnknown.UNKNOWN
     """Whether the wake line was typed into the recipient's terminal for this message."""
 
     @property

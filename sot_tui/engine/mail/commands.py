@@ -45,7 +45,7 @@ async def _read_inbox(context: CommandContext, command: mail.ReadInbox) -> mail.
     page = await context.core.run_in_thread("inbox", context.get(create_mail_service).read_inbox_page, command)
     wakes = context.get(TerminalServices).wakes
     if wakes is not None:
-        messages = tuple(replace(message, rung=wakes.was_woken_for_message(message)) for message in page.messages)
+        messages = tuple(replace(message, was_woken=wakes.was_woken_for_message(message)) for message in page.messages)
         page = replace(page, messages=messages)
     return await _flag_messages_announced_to_agent(context, page)
 
@@ -60,7 +60,7 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
     # The record is the number of the last announced line. One beyond the inbox's end is not about this inbox.
     last = int(mark) if mark.isdecimal() and int(mark) <= page.total else 0
     messages = (
-        replace(message, rung=mail.YesNoUnknown.YES)
+        replace(message, was_woken=mail.YesNoUnknown.YES)
         if message.line <= last and not message.read and message.to
         else message
         for message in page.messages

@@ -510,7 +510,7 @@ def describe_delivery(message: InboxMessage, *, ended: bool = False) -> str:
     if message.kind is MessageKind.UNPARSED:
         return "In the inbox"
     facts = ["Delivered"]
-    was_notified = message.rung
+    was_notified = message.was_woken
     if was_notified is YesNoUnknown.YES:
         facts.append("agent told")
     elif was_notified is not YesNoUnknown.UNKNOWN:

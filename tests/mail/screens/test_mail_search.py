@@ -251,11 +251,11 @@ async def test_sent_view_shows_what_was_sent_and_whether_it_was_read(comm_home: 
         (inbox_message(1, "a", "x", 1, inbox="b"), "Delivered, not read yet"),
         (inbox_message(1, "a", "x", 1, inbox="b", read=True), "Delivered, read"),
         (
-            replace(inbox_message(1, "a", "x", 1, inbox="b"), rung=YesNoUnknown.YES),
+            replace(inbox_message(1, "a", "x", 1, inbox="b"), was_woken=YesNoUnknown.YES),
             "Delivered, agent told, not read yet",
         ),
         (
-            replace(inbox_message(1, "a", "x", 1, inbox="b"), rung=YesNoUnknown.NO),
+            replace(inbox_message(1, "a", "x", 1, inbox="b"), was_woken=YesNoUnknown.NO),
             "Delivered, agent not told yet, not read yet",
         ),
         (inbox_message(1, "", "x", 1, inbox="b", kind=MessageKind.UNPARSED), "In the inbox"),

@@ -228,7 +228,7 @@ async def test_message_is_not_shown_as_announced_if_the_last_notice_was_for_othe
         announced_mail.forget_last_mail_notice(mail.home, "one")
         announced_mail.try_claim_unread_mail_notice(mail.home, "one", inbox.UnreadCount(1, total))
         page = await engine.run_command(replace(POLL, handle="api", poll=False))
-        return [message.rung is YesNoUnknown.YES for message in page.messages]
+        return [message.was_woken is YesNoUnknown.YES for message in page.messages]
 
     mail.deliver("api")
     mail.deliver("api")

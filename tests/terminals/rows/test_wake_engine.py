@@ -67,7 +67,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         assert sent.succeeded, sent.message
         await eventually(lambda: _submitted(row) == [WAKE_LINE])
         page = await engine.run_command(ReadInbox("api-box", poll=False))
-        assert [letter.rung for letter in page.messages] == [YesNoUnknown.YES]
+        assert [letter.was_woken for letter in page.messages] == [YesNoUnknown.YES]
 
         lane = engine.rows.get_capsule_client(row.id)
         assert lane is not None
@@ -77,7 +77,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         await eventually(lambda: engine.fleet.mail_notice_failures.get("api-box"))
         await eventually(lambda: engine.fleet.mail_notice_failures["api-box"].reason == "draft in its input box")
         page = await engine.run_command(ReadInbox("api-box", poll=False))
-        assert [letter.rung for letter in page.messages] == [YesNoUnknown.YES, YesNoUnknown.NO]
+        assert [letter.was_woken for letter in page.messages] == [YesNoUnknown.YES, YesNoUnknown.NO]
 
         def explained() -> str:
             assert cli.main(["explain", "@api-box"]) == 0
@@ -90,6 +90,6 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         await eventually(lambda: _submitted(row) == [WAKE_LINE] * 2)
         await eventually(lambda: not engine.fleet.mail_notice_failures)
         page = await engine.run_command(ReadInbox("api-box", poll=False))
-        assert [letter.rung for letter in page.messages] == [YesNoUnknown.UNKNOWN, YesNoUnknown.YES], (
+        assert [letter.was_woken for letter in page.messages] == [YesNoUnknown.UNKNOWN, YesNoUnknown.YES], (
             "old wakes are forgotten"
         )
