@@ -59,7 +59,7 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
         "protocol_version": version if is_valid_version else None,
         "counts": {
             "needs_you": counts.needs,
-            "mail": counts.mail if fleet.get_mail(fleet.operator).trust is MailCountStatus.COUNTED else None,
+            "mail": counts.mail if fleet.get_mail(fleet.operator).count_status is MailCountStatus.COUNTED else None,
             **{state.value: number for state, number in counts.by_state.items()},
             "working?": counts.doubted,
         },
@@ -196,8 +196,8 @@ def serialize_attention_item(need: AttentionItem) -> dict[str, Any]:
 
 
 def _serialize_mail(mail: InboxSummary) -> dict[str, Any]:
-    is_counted = mail.trust is MailCountStatus.COUNTED
-    problem = None if is_counted else mail.trust.value
+    is_counted = mail.count_status is MailCountStatus.COUNTED
+    problem = None if is_counted else mail.count_status.value
     return {
         "counted": is_counted,
         "unread": mail.unread if is_counted else None,

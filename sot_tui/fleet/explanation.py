@@ -247,10 +247,10 @@ def _describe_liveness(agent: AgentView, now: float) -> str:
 
 
 def _describe_mail(mail: InboxSummary, *, ended: bool) -> str:
-    if mail.trust is MailCountStatus.COUNTED:
+    if mail.count_status is MailCountStatus.COUNTED:
         unread = READER_ENDED if ended else "unread"
         text = f"{mail.unread} {unread}" if mail.unread else "nothing unread"
         return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text
-    if mail.trust is MailCountStatus.FAULT:
+    if mail.count_status is MailCountStatus.FAULT:
         return f"could not be counted: {mail.words}"
-    return str(mail.trust.value)
+    return str(mail.count_status.value)

@@ -81,7 +81,9 @@ def with_unopened_message_count(mail: InboxSummary, messages: Sequence[UnopenedM
     Messages that are no longer in the inbox are not counted.
     """
     present = [
-        message for message in messages if mail.trust is not MailCountStatus.COUNTED or message.line <= mail.total
+        message
+        for message in messages
+        if mail.count_status is not MailCountStatus.COUNTED or message.line <= mail.total
     ]
     return mail._replace(waiting=len(present), waiting_since=present[0].at if present else "")
 

@@ -285,13 +285,14 @@ class PeerQuestion(NamedTuple):
     since: float
 
 
+@json_keys(count_status="trust")
 class InboxSummary(NamedTuple):
     """The message counts and open questions of one inbox.
 
-    `trust` says whether the last count succeeded, and so whether the numbers are current.
+    `count_status` says whether the last count succeeded, and so whether the numbers are current.
     """
 
-    trust: MailCountStatus = MailCountStatus.UNKNOWN
+    count_status: MailCountStatus = MailCountStatus.UNKNOWN
     unread: int = 0
     """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
     oldest: str = ""

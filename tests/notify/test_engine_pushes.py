@@ -298,7 +298,7 @@ async def test_new_mail_is_pushed_once_and_existing_mail_is_not_even_after_a_res
         await eventually(lambda: len(topic.requests) > 1, "the push of what came meanwhile")
         await eventually(lambda: book(home)["waiting"] == [], "it is settled")
     async with engine(home, topic) as one:
-        await eventually(lambda: one.fleet.get_mail(OPERATOR).trust is MailCountStatus.COUNTED, "a look")
+        await eventually(lambda: one.fleet.get_mail(OPERATOR).count_status is MailCountStatus.COUNTED, "a look")
         mail(home, "the last")
         await eventually(lambda: len(topic.requests) > 2, "the last push")
     assert topic.bodies == ["please look", "while nobody was there", "the last"]

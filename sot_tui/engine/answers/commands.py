@@ -159,4 +159,6 @@ def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:
     agent = get_roster(fleet).find(handle)
     if agent is None:
         return False
-    return is_snoozed(agent) or (agent.is_registered and fleet.get_mail(handle).trust is not MailCountStatus.COUNTED)
+    return is_snoozed(agent) or (
+        agent.is_registered and fleet.get_mail(handle).count_status is not MailCountStatus.COUNTED
+    )

@@ -105,7 +105,7 @@ class MailService:
                 counts[handle] = peer_mail.read_peer_mail(self._home, handle, counts[handle])
             # An inbox without a fingerprint is counted next time, so a failed count is retried.
             self._fingerprints.pop(handle, None)
-            if counts[handle].trust is MailCountStatus.COUNTED:
+            if counts[handle].count_status is MailCountStatus.COUNTED:
                 self._fingerprints[handle] = fingerprint
         for gone in self._fingerprints.keys() - everyone:
             del self._fingerprints[gone]

@@ -367,7 +367,7 @@ class PushService:
         now = self._home.clock.now()
         handle = fleet.operator
         mail = fleet.get_mail(fleet.operator)
-        is_mail_counted = bool(handle) and mail.trust is MailCountStatus.COUNTED
+        is_mail_counted = bool(handle) and mail.count_status is MailCountStatus.COUNTED
         if is_mail_counted and (handle, mail) != self._scanned_inbox:
             record = self._add_mail_pushes(record, handle, mail.total, now)
         record = engine_pushes.queue_push_if_registry_lock_stuck(record, fleet.lock, self.host, now, self._wedged_s)

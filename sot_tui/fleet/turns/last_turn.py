@@ -30,7 +30,11 @@ def get_turn(agent: AgentView, now: float) -> AgentTurn:
     if turn.has_finished and turn.run_started_at is None and agent.row:
         turn = turn._replace(run_started_at=agent.row.started)
     mail = agent.mail
-    if turn.earlier_mail is None and turn.logged_start and (mail.unread or mail.trust is MailCountStatus.COUNTED):
+    if (
+        turn.earlier_mail is None
+        and turn.logged_start
+        and (mail.unread or mail.count_status is MailCountStatus.COUNTED)
+    ):
         # The two times are compared only this once, so a later step of the clock hides no new mail.
         turn = turn._replace(earlier_mail=mail.newest_at if int(turn.logged_start) > mail.newest_at else 0.0)
     refusal = _find_login_refusal(agent, turn, now)

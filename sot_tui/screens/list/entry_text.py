@@ -182,12 +182,12 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
                 f" {format_queued_prompt_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"
             )
         )
-    if mail.trust is MailCountStatus.FAULT:
+    if mail.count_status is MailCountStatus.FAULT:
         tail.append(StyledTextSpan(" !" if narrow else " inbox unreadable", "warn"))
     elif line.task and line.state is not State.WORKING and (notes := format_mail_notes(line.agent, narrow=narrow)):
         tail.append(StyledTextSpan(f" {notes}", "warn"))
     elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
-        doubt = "?" if mail.trust is MailCountStatus.BUSY else ""
+        doubt = "?" if mail.count_status is MailCountStatus.BUSY else ""
         tail.append(StyledTextSpan(f" {mail.unread:,}{doubt} unread", "dim"))
     return (*tail, *status_text.format_pull_request_number(line))
 

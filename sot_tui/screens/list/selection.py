@@ -219,7 +219,7 @@ class AgentSelection:
         fleet = self._window_state.fleet
         entries = self._window_state.all_agents.entries
         mail = fleet.get_mail(fleet.operator)
-        if mail.total or mail.unseen_count or mail.trust is MailCountStatus.FAULT or self._shows_empty_inbox:
+        if mail.total or mail.unseen_count or mail.count_status is MailCountStatus.FAULT or self._shows_empty_inbox:
             return entries
         return {key: entry for key, entry in entries.items() if key != fleet.operator}
 

@@ -242,7 +242,7 @@ def test_json_gives_no_age_for_a_free_registry_lock() -> None:
 
 NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started=NOW - 1)
 REGISTERED = {"host": "box", "workspace_id": NEW.id, "status": "spawning", "joined": format_timestamp(NOW - 1)}
-UNREAD = MappingProxyType({"web-box": InboxSummary(trust=MailCountStatus.COUNTED, unread=1)})
+UNREAD = MappingProxyType({"web-box": InboxSummary(count_status=MailCountStatus.COUNTED, unread=1)})
 
 
 @pytest.mark.parametrize(

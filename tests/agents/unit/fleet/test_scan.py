@@ -79,7 +79,7 @@ def test_only_open_questions_count_and_those_of_unlisted_senders_count_as_unseen
 
 def test_question_count_is_not_trusted_if_the_replies_are_unreadable(scene):
     Path(questions.reply_log_path(scene.home, "me")).mkdir(parents=True)
-    assert read_questions(scene, ()).trust is MailCountStatus.FAULT
+    assert read_questions(scene, ()).count_status is MailCountStatus.FAULT
 
 
 def test_states_read_without_an_engine_include_mailed_questions(scene):
@@ -92,7 +92,7 @@ def test_inbox_that_is_being_written_is_busy_rather_than_empty(scene):
     scene.write_inbox("h", "hi")
     with scene.write(scene.home.inbox_lock_path("h")).open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        assert scan.count_unread_mail(scene.home, "h").trust is MailCountStatus.BUSY
+        assert scan.count_unread_mail(scene.home, "h").count_status is MailCountStatus.BUSY
 
 
 def test_first_frame_leaves_a_session_in_our_terminal_to_the_engine(scene):

@@ -89,9 +89,9 @@ def test_line_that_a_shortened_inbox_no_longer_has_is_not_counted_as_unopened() 
     assert unopened_mail.with_unopened_message_count(mail, (ONE, TWO))[5:7] == (2, ONE.at)
     assert unopened_mail.with_unopened_message_count(mail._replace(total=6), (ONE, TWO))[5:7] == (1, ONE.at)
     assert unopened_mail.with_unopened_message_count(mail._replace(total=0), (ONE, TWO))[5:7] == (0, "")
-    assert unopened_mail.with_unopened_message_count(mail._replace(total=0, trust=MailCountStatus.BUSY), (ONE, TWO))[
-        5:7
-    ] == (
+    assert unopened_mail.with_unopened_message_count(
+        mail._replace(total=0, count_status=MailCountStatus.BUSY), (ONE, TWO)
+    )[5:7] == (
         2,
         ONE.at,
     )

@@ -458,7 +458,7 @@ async def test_counting_in_a_read_only_engine_creates_no_lock_file(comm_home: Pa
     async with engine(home, WHY) as one:
         await looked(one)
         assert one.fleet.get_mail("anna") == one.fleet.get_mail("anna")._replace(
-            trust=MailCountStatus.COUNTED, unread=1
+            count_status=MailCountStatus.COUNTED, unread=1
         )
         assert list((comm_home / "inbox").glob("*.lock")) == []
 
