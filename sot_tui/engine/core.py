@@ -155,7 +155,7 @@ class EngineCore:
 
     def apply_event(self, event: FleetEvent) -> None:
         """Apply an event to the agents' state, log it if needed, and call the listeners if the change is visible."""
-        if isinstance(event, ServiceRecovered) and not self.fleet.faults:
+        if isinstance(event, ServiceRecovered) and not self.fleet.service_failures:
             return  # a shortcut, since every service reports this after every round
         before = self.fleet
         after = apply_event_to_fleet(self.fleet, event)

@@ -74,10 +74,10 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
             return EventLogLineContent(topic, text, good)
         case ServiceFailed(service, message):
             # A service that is retried fails again and again, but each message is logged once.
-            known = any((failure.service, failure.message) == (service, message) for failure in before.faults)
+            known = any((failure.service, failure.message) == (service, message) for failure in before.service_failures)
             return None if known else EventLogLineContent(EventTopic.DUTY, f"{service}: {message}", succeeded=False)
         case ServiceRecovered(service):
-            failed = any(failure.service == service for failure in before.faults)
+            failed = any(failure.service == service for failure in before.service_failures)
             return EventLogLineContent(EventTopic.DUTY, f"{service}: it works again") if failed else None
         case RegistryLoadFailed() | RegistryLoaded():
             return _describe_registry_read(before, event)

@@ -144,7 +144,9 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
         case ServiceFailed(service, message, at):
             after = _apply_service_failure(fleet, service, message, at)
         case ServiceRecovered(service):
-            after = fleet._replace(faults=tuple(failure for failure in fleet.faults if failure.service != service))
+            after = fleet._replace(
+                service_failures=tuple(failure for failure in fleet.service_failures if failure.service != service)
+            )
         case EngineRoleDecided(role, reason):
             after = fleet._replace(role=role, read_only_reason=reason)
         case LogOnlyEvent():
@@ -196,6 +198,6 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
 
 def _apply_service_failure(fleet: Fleet, service: str, message: str, at: float) -> Fleet:
     # A service that fails again keeps the time of its first failure.
-    since = next((failure.since for failure in fleet.faults if failure.service == service), at)
-    others = (failure for failure in fleet.faults if failure.service != service)
-    return fleet._replace(faults=(*others, ServiceFailure(service, message, since)))
+    since = next((failure.since for failure in fleet.service_failures if failure.service == service), at)
+    others = (failure for failure in fleet.service_failures if failure.service != service)
+    return fleet._replace(service_failures=(*others, ServiceFailure(service, message, since)))

@@ -368,7 +368,7 @@ class Engine:
 
     def _report_settings_warnings(self) -> None:
         """Replace the warnings shown about the user's settings with the current ones."""
-        for failure in self.fleet.faults:
+        for failure in self.fleet.service_failures:
             if failure.service.partition(",")[0] == "settings":
                 self.core.apply_event(ServiceRecovered(failure.service))
         warnings = self.config.warnings

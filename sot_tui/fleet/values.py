@@ -484,7 +484,11 @@ class Absence(NamedTuple):
 
 
 @json_keys(
-    role="stance", read_only_reason="stance_why", mail_notice_failures="unwoken", last_lock_removal="lock_cleared"
+    role="stance",
+    read_only_reason="stance_why",
+    mail_notice_failures="unwoken",
+    last_lock_removal="lock_cleared",
+    service_failures="faults",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -501,7 +505,7 @@ class Fleet(NamedTuple):
     mail: Mapping[str, InboxSummary] = MappingProxyType({})
     registry: RegistryReadResult = RegistryReadResult()
     lock: RegistryLockState = RegistryLockState()
-    faults: tuple[ServiceFailure, ...] = ()
+    service_failures: tuple[ServiceFailure, ...] = ()
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
     aside: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
@@ -579,7 +583,7 @@ class Fleet(NamedTuple):
     @property
     def are_terminals_unknown(self) -> bool:
         """Whether `rows` may lack terminals that run, as for a command in a sandbox that cannot reach the engine."""
-        return any(fault.service == "rows" for fault in self.faults)
+        return any(fault.service == "rows" for fault in self.service_failures)
 
     @property
     def is_host(self) -> bool:

@@ -488,7 +488,7 @@ class WindowState(_PerMachineState):
             age = self.local_machine_time() - self.last_outcome_at
             if 0 <= age < MESSAGE_SECS:
                 return self.last_outcome
-        if self.fleet.faults:
+        if self.fleet.service_failures:
             return CommandOutcome.failure(self._describe_service_failures())
         if self.key_warnings:
             first, *rest = self.key_warnings
@@ -498,7 +498,7 @@ class WindowState(_PerMachineState):
 
     def _describe_service_failures(self) -> str:
         """Describe the last of the engine's failed services, and count the others."""
-        *others, failure = self.fleet.faults
+        *others, failure = self.fleet.service_failures
         parts = [f"{failure.service}: {failure.message}"]
         if failure.service in _SERVICE_ADVICE:
             parts.append(_SERVICE_ADVICE[failure.service])

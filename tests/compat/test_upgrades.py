@@ -106,7 +106,7 @@ def test_file_in_a_newer_format_is_neither_read_nor_replaced(comm_home, kind):
 @settings(max_examples=20)
 @given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
 def test_fleet_is_read_despite_unknown_fields_at_any_depth(more):
-    fleet = Fleet(faults=(ServiceFailure("a", "b", 1),), aside={"a": AgentStateWhenSnoozed("done")})
+    fleet = Fleet(service_failures=(ServiceFailure("a", "b", 1),), aside={"a": AgentStateWhenSnoozed("done")})
     said = fleet_deltas.compute_fleet_delta(Fleet(), fleet)
     del said["aside"]["put"]["a"]["oldest"]
     for record in (said, said["faults"][0], said["aside"]["put"]["a"]):
@@ -122,7 +122,7 @@ async def test_window_works_with_a_daemon_of_another_version_and_says_how_to_res
             other.engine.outcome = {"good": True, "later": 1}
             window = await socket_client.connect_to_engine(home, environ(), other.path, pool.run)
             try:
-                assert "sotd restart" in window.fleet.faults[-1].message
+                assert "sotd restart" in window.fleet.service_failures[-1].message
                 assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(succeeded=True)
                 monkeypatch.delitem(COMMANDS, SnoozeWaitingAgent.spec.name)  # as in a daemon from before that command
                 assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).message

@@ -161,7 +161,7 @@ async def test_engine_counts_on_while_it_cannot_save_and_saves_later(engine):
         core.update_fleet(rows=shown.rows, sessions=shown.sessions)
         assert core.fleet.turns[AGENT].mark.number == number
         await asyncio.sleep(5)
-    assert [fault.service for fault in core.fleet.faults] == ["turn numbers"]
+    assert [fault.service for fault in core.fleet.service_failures] == ["turn numbers"]
     os.rmdir(path)
     await asyncio.sleep(5)
     assert read_turns(core.home.disk, os.environ) == (core.fleet.turns, 2)

@@ -107,9 +107,9 @@ def test_command_does_nothing_for_an_invalid_request(command, monkeypatch):
 
 
 def test_nothing_is_merged_if_it_is_unknown_who_is_working(command, monkeypatch):
-    command.fleet = command.fleet._replace(faults=(ServiceFailure("rows", "No answer", 0),))
+    command.fleet = command.fleet._replace(service_failures=(ServiceFailure("rows", "No answer", 0),))
     assert (command.run("@a"), "does not answer" in command.text) == ((1,), True)
-    command.fleet = command.fleet._replace(faults=())
+    command.fleet = command.fleet._replace(service_failures=())
     monkeypatch.setattr(registry, "read_registry", lambda _: registry.RegistryReadFailed(missing=False, why="damaged"))
     assert (command.run("@a"), "could not be read" in command.text) == ((1,), True)
 

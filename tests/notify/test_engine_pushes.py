@@ -201,7 +201,7 @@ async def test_engine_reports_a_running_notifyd_and_takes_over_when_it_ends(
     try:
         async with engine(put_entries(comm_home), topic) as one:
             await until_said(one, "another notifyd is running: this engine serves no hooks until it ends")
-            assert not one.fleet.faults
+            assert not one.fleet.service_failures
             assert listening_socket.read_socket_owner(
                 CommHome(str(comm_home)), path()
             ) == listening_socket.NotifySocketOwner(daemon.process.pid, "notifyd")
@@ -240,12 +240,12 @@ async def test_service_fails_while_its_folder_is_open_to_all_and_then_recovers(
     folder.mkdir(mode=0o777)
     folder.chmod(0o777)
     async with engine(put_entries(comm_home), topic) as one:
-        await eventually(lambda: [each for each in one.fleet.faults if each.service == "notify"], "the fault")
-        (fault,) = one.fleet.faults
+        await eventually(lambda: [each for each in one.fleet.service_failures if each.service == "notify"], "the fault")
+        (fault,) = one.fleet.service_failures
         assert "is no private folder" in fault.message
         folder.chmod(0o700)
         await eventually(dials, "it serves")
-        await eventually(lambda: not one.fleet.faults, "it is mended")
+        await eventually(lambda: not one.fleet.service_failures, "it is mended")
 
 
 async def test_removed_socket_is_recreated(
@@ -397,8 +397,8 @@ async def test_unusable_push_record_is_an_error_that_sends_nothing_and_keeps_the
     kept.parent.mkdir(parents=True, mode=0o700)
     kept.write_text("{")
     async with engine(home, topic) as one:
-        await eventually(lambda: [each for each in one.fleet.faults if each.service == "push"], "the fault")
-        assert "move it aside" in one.fleet.faults[0].message
+        await eventually(lambda: [each for each in one.fleet.service_failures if each.service == "push"], "the fault")
+        assert "move it aside" in one.fleet.service_failures[0].message
         await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
         mail(home, "please look")
         await eventually(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")

@@ -94,7 +94,9 @@ def test_finished_turn_is_not_pushed_if_its_check_will_be():
     checked = shown._replace(checks={get_roster(shown).find("api-box").id: WorkCheck()})
     assert not list_pushes(checked)
     assert unhooked_needs.list_checked_sessions(checked) == ["s1"]
-    assert not unhooked_needs.list_checked_sessions(checked._replace(faults=(ServiceFailure("checks", "", NOW),)))
+    assert not unhooked_needs.list_checked_sessions(
+        checked._replace(service_failures=(ServiceFailure("checks", "", NOW),))
+    )
 
 
 def test_push_for_a_transient_error_waits_while_a_retry_may_follow():

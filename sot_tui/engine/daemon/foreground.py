@@ -195,7 +195,7 @@ async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
             changed.clear()
             if engine.server is not None and engine.server.ready.is_set():
                 return ""
-            for failure in engine.fleet.faults:
+            for failure in engine.fleet.service_failures:
                 if failure.service == "socket":
                     return engine.get_last_service_error(failure.service) or failure.message
             await wait_for_any_event(changed, stop, engine.serving)

@@ -46,7 +46,7 @@ def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]
         yield PlanWarning(REFUSAL, "Its folder holds sot-tui's own files, so it cannot start there", "Choose another")
     if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
         yield PlanWarning(REFUSAL, "The address book is unreadable, so no agent can start", "Run sot-tui doctor")
-    for fault in fleet.faults:
+    for fault in fleet.service_failures:
         if fault.service in {"rows", "prompts", "checks", "continuing"}:
             yield PlanWarning(
                 REFUSAL, f"Tasks may fail to start or to be checked: {fault.message}", "Run sot-tui doctor"

@@ -149,7 +149,7 @@ class SessionWatcher:
                 await self._sync_plans(sessions)
                 if self._scanner.error:
                     core.apply_event(ServiceFailed(SESSION_FILES_SERVICE, self._scanner.error, core.home.clock.now()))
-                elif core.fleet.faults:
+                elif core.fleet.service_failures:
                     core.apply_event(ServiceRecovered(SESSION_FILES_SERVICE))
                 await self._mark_turns_seen_if_user_watched()
                 mark_healthy()

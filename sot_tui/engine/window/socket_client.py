@@ -303,7 +303,7 @@ class EngineSocketClient(WindowClient):
         before = self.fleet
         fleet = self._received
         if self._own_warnings:
-            fleet = fleet._replace(faults=fleet.faults + self._own_warnings)
+            fleet = fleet._replace(service_failures=fleet.service_failures + self._own_warnings)
         if why_read_only is not None:
             fleet = fleet._replace(role=EngineRole.VIEWER, read_only_reason=why_read_only)
         self.fleet = fleet

@@ -55,7 +55,7 @@ def has_local_work(agent: AgentView) -> bool:
 
 def is_pushed_with_check(fleet: Fleet, agent: AgentView) -> bool:
     """Return whether the push for an agent's finished turn is left to the engine, which waits for the check."""
-    return agent.check is not None and all(fault.service != "checks" for fault in fleet.faults)
+    return agent.check is not None and all(fault.service != "checks" for fault in fleet.service_failures)
 
 
 def list_held_by_same_cause(fleet: Fleet, check: WorkCheck | None) -> list[str]:

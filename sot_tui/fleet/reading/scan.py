@@ -178,7 +178,9 @@ def _join_terminals_with_files(
     faults = tuple(ServiceFailure(service, message, home.clock.now()) for service, message in errors.items() if message)
 
     # Join them. The terminals come first, because each later step looks them up.
-    fleet = fleet._replace(rows={terminal.id: terminal for terminal in terminals or ()}, links=links, faults=faults)
+    fleet = fleet._replace(
+        rows={terminal.id: terminal for terminal in terminals or ()}, links=links, service_failures=faults
+    )
     fleet = fleet._replace(sessions=session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now()))
     fleet = fleet._replace(mail={**fleet.mail, **_read_mail_of_terminals(home, fleet)})
     return _with_prompt_queues(fleet, queues)

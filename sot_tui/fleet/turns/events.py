@@ -295,7 +295,9 @@ class TurnTracker:
         A session does not count as ended if its process has only switched to another session.
         """
         fleet = self._fleet
-        if fleet.sessions is before.sessions or any(error.service == SESSION_FILES_SERVICE for error in fleet.faults):
+        if fleet.sessions is before.sessions or any(
+            error.service == SESSION_FILES_SERVICE for error in fleet.service_failures
+        ):
             return
         running = {key for session in fleet.sessions.values() for key in (session.id, session.pid) if key}
         for key, session in before.sessions.items():

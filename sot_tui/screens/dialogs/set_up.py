@@ -44,10 +44,14 @@ async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None
     new = [name for name in _OFFERS if not window_state.marks.get_saved_preference(name)]
     missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])
     is_outdated = await to_thread(other_terminals.is_plugin_outdated, home, os.environ)
-    if is_outdated and not (window_state.last_outcome or window_state.fleet.faults):
+    if is_outdated and not (window_state.last_outcome or window_state.fleet.service_failures):
         window_state.setup_hints = {"hooks": _UPDATE_OFFER}
         window_state.update_agent_marks(SCREEN, hooks="offered")
-    elif missing and window_state.fleet.is_host and not (window_state.last_outcome or window_state.fleet.faults):
+    elif (
+        missing
+        and window_state.fleet.is_host
+        and not (window_state.last_outcome or window_state.fleet.service_failures)
+    ):
         window_state.setup_hints = {name: _OFFERS[name] for name in missing}
         window_state.update_agent_marks(SCREEN, **dict.fromkeys(missing, "offered"))
 

@@ -32,7 +32,9 @@ def read_all_agent_states(home: CommHome) -> Fleet | None:
 
 def print_faults(fleet: Fleet) -> None:
     """Print what the fleet may lack. A command reports mistakes in the settings from its own reading of them."""
-    print_stderr(*(f"note: {fault.message}" for fault in fleet.faults if not fault.service.startswith("settings")))
+    print_stderr(
+        *(f"note: {fault.message}" for fault in fleet.service_failures if not fault.service.startswith("settings"))
+    )
 
 
 def read_user_given_agent_names(home: CommHome) -> UserMarks:

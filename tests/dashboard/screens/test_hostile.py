@@ -211,7 +211,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
             home=text,
             host=text,
             registry=RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW - 9, why=text, version=text),
-            faults=(ServiceFailure(text, text, NOW),),
+            service_failures=(ServiceFailure(text, text, NOW),),
         )
     )
     client.answers[SendMessage] = CommandOutcome(succeeded=False, message=f"FAILED -> @x: {text}")

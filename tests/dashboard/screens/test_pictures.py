@@ -52,7 +52,11 @@ STATES = {
     "snoozed": ("S", "", fleet(aside={"MyRepo-box": capture_state_for_snooze(get_roster(PLAIN).find("MyRepo-box"))})),
     "unreadable": ("SM", "", fleet(registry=BROKEN)),
     "other-version": ("S", "", fleet(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=2))),
-    "fault": ("S", "", fleet(faults=(ServiceFailure("watch", "No such file or directory; next try in 0.5 s", NOW),))),
+    "fault": (
+        "S",
+        "",
+        fleet(service_failures=(ServiceFailure("watch", "No such file or directory; next try in 0.5 s", NOW),)),
+    ),
     "read-only": ("S", "c", READ_ONLY),
     "no-home": ("M", "", READ_ONLY._replace(agents={}, mail={}, registry=GONE)),
     "dead-lock": ("SL", "", LOCKED),

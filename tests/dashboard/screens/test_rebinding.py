@@ -62,7 +62,7 @@ async def test_warnings_appear_and_disappear_as_the_file_changes(comm_home, path
             lambda: "'bel' is not known" in opened.widget_text("#message") and opened.fleet.doubt_secs == 7
         )
         await save(opened, path, "mouse = false\n")
-        await opened.until(lambda: not opened.fleet.faults)
+        await opened.until(lambda: not opened.fleet.service_failures)
         assert opened.widget_text("#message") == "Settings applied, except mouse: restart for that"
 
 

@@ -58,7 +58,7 @@ def test_row_writes_no_output_to_disk_if_recordings_are_or_may_be_off(comm_home:
 
 async def told_at_start(home: CommHome) -> str:
     async with Engine(home, os.environ) as engine:
-        return "\n".join(fault.message for fault in engine.fleet.faults)
+        return "\n".join(fault.message for fault in engine.fleet.service_failures)
 
 
 async def test_user_is_told_how_to_get_the_rows_back_after_the_host_is_renamed(comm_home: Path) -> None:

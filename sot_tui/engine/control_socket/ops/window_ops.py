@@ -138,7 +138,7 @@ async def get_user_reachability(context: OpContext, request: OpRequest) -> OpRep
         lambda: switch.read_phone_answer_settings(home, environ, settings.read_push_target(home, environ))
     )
     is_open = bool(context.own_window) or any(peer.window for peer in context.roster.list_clients())
-    works = phone and not any(fault.service == "answers" for fault in fleet.faults)
+    works = phone and not any(fault.service == "answers" for fault in fleet.service_failures)
     pushes = unhooked_needs.list_sessions_answerable_by_phone(fleet) if works else []
     return OpReply({"window": is_open, "phone": bool(phone), "live": _is_user_live(context), "pushes": pushes})
 

@@ -94,7 +94,7 @@ async def test_user_is_not_joined_if_absent_or_if_the_registry_must_not_be_writt
     async with running(open_dashboard(core, is_open=obstacle != "absent").send_user_heartbeats):
         await asyncio.sleep(5)
     assert scene.read_registry() == {}
-    assert bool(core.fleet.faults) == (obstacle == "unreadable")
+    assert bool(core.fleet.service_failures) == (obstacle == "unreadable")
     assert "not joined" in (await CommandContext(core).run_command(RemoveStaleAddress("h"))).message
 
 
@@ -139,7 +139,7 @@ async def test_slow_first_read_of_the_registry_is_not_reported_as_a_failure(scen
     core.update_fleet(registry=RegistryReadResult(reading))
     async with running(open_dashboard(core).send_user_heartbeats):
         await asyncio.sleep(10)
-        assert [fault.message for fault in core.fleet.faults] == faults
+        assert [fault.message for fault in core.fleet.service_failures] == faults
 
 
 async def test_heartbeat_waits_if_a_dead_lock_guards_a_damaged_registry(scene):

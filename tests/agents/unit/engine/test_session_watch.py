@@ -51,11 +51,11 @@ async def test_top_bar_reports_unreadable_sessions_until_they_can_be_read(scene,
     async with running(watcher.run):
         await watcher.rescan_and_wait()
         await asyncio.sleep(0.01)
-        assert [fault.message for fault in core.fleet.faults] == ["unreadable"]
+        assert [fault.message for fault in core.fleet.service_failures] == ["unreadable"]
         scanner.error = ""
         scanner.sessions = [IDLE]
         await asyncio.wait_for(watcher.rescan_and_wait(), 1)
-        assert (core.fleet.faults, list(core.fleet.sessions.values())) == ((), [IDLE])
+        assert (core.fleet.service_failures, list(core.fleet.sessions.values())) == ((), [IDLE])
 
 
 async def test_open_server_request_is_listed_and_the_connection_ends_with_the_service(scene, scanner):

@@ -36,7 +36,7 @@ def test_listing_names_each_damaged_state_file(scene):
     for name in ("prompts", "tasks", "checks", "reviewers", "merges"):
         write_state(scene, f"{name}.json", "{")
     damaged = {"prompts", "planned tasks", "checks", "reviewers", "merges"}
-    assert {fault.service for fault in read_states(scene).faults} == damaged
+    assert {fault.service for fault in read_states(scene).service_failures} == damaged
 
 
 def test_listing_knows_of_a_merge_that_came_back_as_the_engine_does(scene):
@@ -50,12 +50,12 @@ def test_listing_says_that_no_daemon_runs_and_shows_no_check(scene, private_fold
     scene.write(paths.capsule_socket_path(paths.row_folder(scene.environ, "r")))
     write_state(scene, "checks.json", {"checks": json.dumps({"records": [{"agent": "h"}]})})
     fleet = read_states(scene, h={"workspace_id": "r"})
-    assert ([fault.service for fault in fleet.faults], fleet.checks) == (["daemon"], {})
+    assert ([fault.service for fault in fleet.service_failures], fleet.checks) == (["daemon"], {})
 
 
 def test_listing_says_that_the_daemon_does_not_answer(scene, monkeypatch):
     monkeypatch.setattr(endpoints, "find_running_engine", lambda *_: f"unix:{scene.folder}/missing")
-    assert [fault.service for fault in read_states(scene).faults] == ["rows"]
+    assert [fault.service for fault in read_states(scene).service_failures] == ["rows"]
 
 
 def test_first_frame_leaves_a_missing_machine_name_for_the_engine_to_report(scene):

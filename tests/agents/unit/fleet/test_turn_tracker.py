@@ -161,7 +161,7 @@ def test_background_command_expires_even_if_only_time_passes():
     ("after", "has_ended"),
     [
         (make_fleet(), True),
-        (make_fleet(faults=(ServiceFailure(SESSION_FILES_SERVICE, "unreadable", NOW),)), False),
+        (make_fleet(service_failures=(ServiceFailure(SESSION_FILES_SERVICE, "unreadable", NOW),)), False),
         (make_fleet(sessions={"session:claude:new": session(id="new")}), False),
     ],
 )

@@ -161,7 +161,7 @@ async def test_palette_does_not_show_its_emoji() -> None:
 @pytest.mark.slow
 async def test_service_failure_says_whether_the_list_is_still_accurate() -> None:
     fault = ServiceFailure("watch", "No such file or directory (/c/inbox); next try in 1 s", NOW)
-    app = SotApp(FakeClient(fleet(faults=(fault,))))
+    app = SotApp(FakeClient(fleet(service_failures=(fault,))))
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
         assert "the list may be up to two seconds late" in says(pilot, "#message")

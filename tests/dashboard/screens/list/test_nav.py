@@ -138,7 +138,7 @@ async def test_polling_alone_shows_a_change_on_disk_if_the_watch_is_broken(comm_
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:
         (comm_home / "read").rmdir()
-        await opened.until(lambda: [fault for fault in opened.fleet.faults if fault.service == "watch"])
+        await opened.until(lambda: [fault for fault in opened.fleet.service_failures if fault.service == "watch"])
         put_entries(comm_home, new=DONE)
         await opened.until(lambda: "new" in opened.lines.line_keys)
 
@@ -301,10 +301,10 @@ async def test_failed_service_is_reported_and_restarts(comm_home: Path) -> None:
     put_entries(comm_home, aa=WORKING)
     async with joined_dashboard(comm_home) as opened:
         (comm_home / "read").rmdir()
-        await opened.until(lambda: [fault for fault in opened.fleet.faults if fault.service == "watch"])
+        await opened.until(lambda: [fault for fault in opened.fleet.service_failures if fault.service == "watch"])
         await opened.until(lambda: "watch:" in opened.widget_text("#message"))
         (comm_home / "read").mkdir()
-        await opened.until(lambda: not opened.fleet.faults)
+        await opened.until(lambda: not opened.fleet.service_failures)
 
 
 async def test_help_names_the_keys_that_work_here(comm_home: Path) -> None:

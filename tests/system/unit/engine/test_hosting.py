@@ -187,7 +187,7 @@ async def test_read_only_engine_reports_a_missing_comm_home_and_creates_none(com
         await eventually(lambda: one.fleet.registry.reading is RegistryReadStatus.UNREADABLE, "a look")
         assert one.fleet.registry.missing
         assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
-        assert one.fleet.faults == ()
+        assert one.fleet.service_failures == ()
         assert not comm_home.exists()
         ensure_comm_home(CommHome(str(comm_home)))
         await eventually(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
@@ -348,10 +348,14 @@ async def test_log_lines_are_written_later_if_the_file_cannot_be_written(comm_ho
     own.parent.mkdir(mode=0o700)
     own.write_text("in the way")
     async with engine(home) as one:
-        await eventually(lambda: [fault for fault in one.fleet.faults if fault.service == "log"], "the fault is shown")
+        await eventually(
+            lambda: [fault for fault in one.fleet.service_failures if fault.service == "log"], "the fault is shown"
+        )
         await one.run_command(MarkTurnSeen("anna"))
         own.unlink()
-        await eventually(lambda: not [fault for fault in one.fleet.faults if fault.service == "log"], "it works again")
+        await eventually(
+            lambda: not [fault for fault in one.fleet.service_failures if fault.service == "log"], "it works again"
+        )
         text = (own / "events.log").read_text(encoding="utf-8")
         assert f"started, watching {comm_home}" in text
         assert "marked @anna as seen" in text
@@ -397,7 +401,7 @@ async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(co
     path.write_text("{")
     async with engine(home) as one:
         await looked(one)
-        assert [fault.service for fault in one.fleet.faults] == ["aside"]
+        assert [fault.service for fault in one.fleet.service_failures] == ["aside"]
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert not outcome.succeeded
         assert outcome.message.startswith(f"@anna was not snoozed: {path} could not be read: ")

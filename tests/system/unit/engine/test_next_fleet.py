@@ -139,11 +139,11 @@ def test_one_sighting_of_a_brief_write_lock_notifies_nobody() -> None:
 
 def test_lasting_error_keeps_its_start_time_and_goes_when_fixed() -> None:
     fleet = folded(ServiceFailed("watch", "a", 1.0), ServiceFailed("mail", "b", 2.0), ServiceFailed("watch", "c", 3.0))
-    assert [(fault.service, fault.message, fault.since) for fault in fleet.faults] == [
+    assert [(fault.service, fault.message, fault.since) for fault in fleet.service_failures] == [
         ("mail", "b", 2.0),
         ("watch", "c", 1.0),
     ]
-    assert folded(ServiceRecovered("watch"), ServiceRecovered("mail"), start=fleet).faults == ()
+    assert folded(ServiceRecovered("watch"), ServiceRecovered("mail"), start=fleet).service_failures == ()
 
 
 def test_repeated_report_of_a_healthy_service_notifies_nobody() -> None:
