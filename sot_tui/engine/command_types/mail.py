@@ -263,17 +263,18 @@ class SavedDraft:
     """The timestamp of the last change."""
 
 
+@json_keys(errors="faults")
 @frozen
 class SavedDraftList(CommandResult):
     """All saved drafts, oldest first."""
 
     drafts: tuple[SavedDraft, ...] = ()
-    faults: tuple[str, ...] = ()
+    errors: tuple[str, ...] = ()
     """Errors that occurred while reading the drafts."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
-        return cls(faults=(reason,))
+        return cls(errors=(reason,))
 
 
 @frozen

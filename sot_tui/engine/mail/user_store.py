@@ -224,7 +224,7 @@ class WindowStateStore:
         except FileNotFoundError:
             return SavedDraftList()
         except OSError as error:
-            return SavedDraftList(faults=(f"the drafts in {folder} could not be read: {error.strerror}",))
+            return SavedDraftList(errors=(f"the drafts in {folder} could not be read: {error.strerror}",))
         loaded: list[SavedDraft] = []
         errors: list[str] = []
         for name in names[:DRAFTS_LIMIT]:

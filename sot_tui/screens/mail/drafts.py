@@ -251,10 +251,10 @@ class DraftStore:
             if stored.slot not in names and (not machine or stored.slot.startswith(UNSENT_PROMPT)):
                 self._add_stored_draft(stored, machine)
         if not reload:
-            for error in loaded.faults:
+            for error in loaded.errors:
                 self._report(CommandOutcome(succeeded=False, message=error))
         # Drop nothing after a failed read: an unreadable draft has not been sent or deleted.
-        elif not loaded.faults:
+        elif not loaded.errors:
             stored_names = {stored.slot for stored in loaded.drafts}
             for draft in list_drafts_stored_on_machine():
                 # A draft that was edited or saved during the request is newer than the response.
@@ -378,7 +378,7 @@ class DraftStore:
         async with nullcontext() if draft.stored_on else self._storage_lock:
             loaded = await self._run_command_on_machine(draft.stored_on, LoadDrafts())
         # Drafts that cannot be read prove nothing, so the send goes ahead.
-        if loaded.faults or draft.name in {stored.slot for stored in loaded.drafts}:
+        if loaded.errors or draft.name in {stored.slot for stored in loaded.drafts}:
             return False
         draft.stored = None
         draft.send_error = _SENT_ELSEWHERE

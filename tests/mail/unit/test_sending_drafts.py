@@ -321,7 +321,7 @@ async def test_reload_drops_a_draft_only_if_it_was_certainly_deleted(engine, win
     if state != "stored":
         engine.drafts.clear()
     if state == "unreadable":
-        engine.answers[LoadDrafts] = SavedDraftList(faults=("it broke",))
+        engine.answers[LoadDrafts] = SavedDraftList(errors=("it broke",))
         assert not await window.drafts.was_sent_or_deleted_elsewhere(draft)
         assert (await open_window(engine))[0].last_outcome.message == "it broke"
     await window.drafts.load_stored_drafts(reload=True)

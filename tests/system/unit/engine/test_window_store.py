@@ -129,7 +129,7 @@ def test_saved_draft_is_private_and_comes_back_whole(tmp_path: Path) -> None:
     assert here.save_draft(replace(DRAFT, slot="", text="second", to_all=True)) == ""
     assert here.save_draft(replace(DRAFT, text="changed")) == ""
     kept = store(tmp_path, home).load_drafts()
-    assert kept.faults == ()
+    assert kept.errors == ()
     assert [(draft.slot, draft.text, draft.to_all) for draft in kept.drafts] == [
         ("", "second", True),
         ("to:anna", "changed", False),
@@ -167,7 +167,7 @@ def test_corrupt_draft_file_is_named_and_left_alone(tmp_path: Path, garbage: byt
     path.write_bytes(garbage)
     kept = here.load_drafts()
     assert [draft.slot for draft in kept.drafts] == ["to:anna"]
-    assert kept.faults == (f"{path} holds no draft that could be read; it is left alone",)
+    assert kept.errors == (f"{path} holds no draft that could be read; it is left alone",)
     assert path.read_bytes() == garbage
 
 
@@ -182,7 +182,7 @@ def test_too_long_a_draft_or_too_many_drafts_are_reported(tmp_path: Path, monkey
         here.save_draft(replace(DRAFT, slot=slot))
     kept = here.load_drafts()
     assert len(kept.drafts) == 2
-    assert "3 drafts; 2 of them are shown" in kept.faults[0]
+    assert "3 drafts; 2 of them are shown" in kept.errors[0]
 
 
 def test_old_or_new_draft_survives_a_disk_failure_or_death_at_any_step(
@@ -231,7 +231,7 @@ def test_unparsable_draft_file_is_reported_and_left_alone(open_store, change):
         {key: value for key, value in (json.loads(file.read_text()) | change).items() if value is not None}
     )
     file.write_text(stored)
-    assert "left alone" in store.load_drafts().faults[0]
+    assert "left alone" in store.load_drafts().errors[0]
     if json_file.KEY in change:
         assert all((store.save_draft(PLAIN_DRAFT), store.delete_draft(PLAIN_DRAFT.slot)))
     assert file.read_text() == stored
@@ -313,7 +313,7 @@ def test_store_reports_each_failure_if_its_folder_is_unusable(open_store, tmp_pa
     store = open_store()
     assert "could not be kept" in store.save_draft(PLAIN_DRAFT)
     assert "could not be removed" in store.delete_draft(PLAIN_DRAFT.slot)
-    assert "could not be read" in store.load_drafts().faults[0]
+    assert "could not be read" in store.load_drafts().errors[0]
     assert "could not be kept" in store.add_unopened_messages("me", [MESSAGE])
     assert "could not be kept" in store.mark_message_opened(MESSAGE)
     assert store.create_editor_file(b"").error
