@@ -109,7 +109,7 @@ _INHERITED_FIELDS = (
     "mail",
     "registry",
     "rows",
-    "aside",
+    "snoozes",
     "sessions",
     "links",
     "queues",
@@ -200,7 +200,7 @@ class Engine:
         registry_lock.pop_holders_of_removed_stale_locks()  # discard those from before this engine started
         self._report_settings_warnings()
         marks = await self.core.run_in_thread("storage", lambda: snoozes.read_snoozes(self._home, self._environ))
-        self.core.update_fleet(aside=marks.by_handle)
+        self.core.update_fleet(snoozes=marks.by_handle)
         if marks.error:
             self.core.apply_event(ServiceFailed("aside", marks.error, self._home.clock.now()))
         await self._try_to_become_main_engine()

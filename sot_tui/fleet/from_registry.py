@@ -107,7 +107,7 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
         return None
     others = {handle: agent for handle, agent in initial.agents.items() if handle != initial.operator}  # not joined yet
     return initial._replace(
-        operator="", agents=MappingProxyType(others), aside=snoozes.read_snoozes(home, environ).by_handle
+        operator="", agents=MappingProxyType(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
     )
 
 

@@ -31,7 +31,7 @@ _BUSY_FIELDS = ("rows", "sessions", "mail", "turns")
 _QUIET_FIELDS = (
     "links",
     "requests",
-    "aside",
+    "snoozes",
     "queues",
     "pull_requests",
     "checks",
@@ -241,7 +241,7 @@ class Roster:
         mail = fleet.get_mail(key)
         mailed_questions = self._questions.get(key, ())
         requests = self._find_requests(session) if session else ()
-        snooze = fleet.aside.get(key)
+        snooze = fleet.snoozes.get(key)
         stuck_queue = self._stuck.get(key)
         queue = fleet.queues.get(agent_keys.make_queue_key(row, session), NO_QUEUE) if fleet.queues else NO_QUEUE
         agent = AgentView(  # by position, which is faster

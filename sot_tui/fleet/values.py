@@ -489,6 +489,7 @@ class Absence(NamedTuple):
     mail_notice_failures="unwoken",
     last_lock_removal="lock_cleared",
     service_failures="faults",
+    snoozes="aside",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -508,7 +509,7 @@ class Fleet(NamedTuple):
     service_failures: tuple[ServiceFailure, ...] = ()
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
-    aside: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
+    snoozes: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
     """The snoozes, by handle. Each applies only while the agent's state and mail are unchanged.
 
     Released windows read them under this name.

@@ -63,7 +63,7 @@ async def test_engine_opens_all_data_of_the_first_release(released, move):
         phases = ["ended_no_respawn", "ready", "ready"]
         await eventually(lambda: sorted(row.phase for row in engine.fleet.rows.values()) == phases, "the rows")
         await eventually(lambda: engine.fleet.operator == "anna-fixbox", "the join")
-        assert list(engine.fleet.aside) == ["Aside-fixbox"]
+        assert list(engine.fleet.snoozes) == ["Aside-fixbox"]
         drafts = {one.text for one in (await engine.run_command(LoadDrafts())).drafts}
         assert drafts == {"this one was refused", "a draft that is kept"}
         assert [one.opened for one in (await engine.run_command(ReadInbox("anna-fixbox"))).messages] == [True, False]

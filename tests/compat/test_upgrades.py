@@ -106,7 +106,7 @@ def test_file_in_a_newer_format_is_neither_read_nor_replaced(comm_home, kind):
 @settings(max_examples=20)
 @given(st.dictionaries(st.sampled_from(["later", "pins"]), st.none() | st.lists(st.integers()), min_size=1))
 def test_fleet_is_read_despite_unknown_fields_at_any_depth(more):
-    fleet = Fleet(service_failures=(ServiceFailure("a", "b", 1),), aside={"a": AgentStateWhenSnoozed("done")})
+    fleet = Fleet(service_failures=(ServiceFailure("a", "b", 1),), snoozes={"a": AgentStateWhenSnoozed("done")})
     said = fleet_deltas.compute_fleet_delta(Fleet(), fleet)
     del said["aside"]["put"]["a"]["oldest"]
     for record in (said, said["faults"][0], said["aside"]["put"]["a"]):

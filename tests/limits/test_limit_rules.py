@@ -85,7 +85,7 @@ def test_limits_of_two_accounts_are_two_needs():
 
 def test_snoozed_limit_returns_at_its_reset():
     fleet = fleet_of(HIT, HIT)
-    fleet = fleet._replace(aside={"row:r0": capture_state_for_snooze(get_roster(fleet).find("row:r0"))})
+    fleet = fleet._replace(snoozes={"row:r0": capture_state_for_snooze(get_roster(fleet).find("row:r0"))})
     assert [len(collect_attention_items(fleet, now)) for now in (NOW, RESET)] == [0, 1]
 
 

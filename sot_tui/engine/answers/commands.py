@@ -137,7 +137,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: answers.Snooze
     if agent is None or (command.aside and get_reason_agent_needs_user(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name = agent.mention
-    marks = {key: mark for key, mark in fleet.aside.items() if _should_keep_snooze(fleet, key)}
+    marks = {key: mark for key, mark in fleet.snoozes.items() if _should_keep_snooze(fleet, key)}
     if command.aside:
         marks[handle] = capture_state_for_snooze(agent)
     else:
@@ -145,7 +145,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: answers.Snooze
     error = await core.run_in_thread("storage", lambda: snoozes.write_snoozes(core.home, core.environ, marks))
     if error:
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
-    core.update_fleet(aside=marks)
+    core.update_fleet(snoozes=marks)
     sentence = f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
     return CommandOutcome(succeeded=True, message=sentence)
 

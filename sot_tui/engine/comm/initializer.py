@@ -50,7 +50,7 @@ class MailFolderInitializer:
                 events.append(ServiceFailed(label, f"{problem}: {command}", now))
             self._store.migrate_from_old_paths()
             if former_names.migrate_snoozes_and_unopened_mail(home, environ):
-                events.append(FleetFieldsUpdated({"aside": snoozes.read_snoozes(home, environ).by_handle}))
+                events.append(FleetFieldsUpdated({"snoozes": snoozes.read_snoozes(home, environ).by_handle}))
         except OSError as error:
             events.append(
                 ServiceFailed(former_names.FINDING_LABEL, f"earlier drafts and marks stay where they are: {error}", now)

@@ -122,7 +122,7 @@ def scan_fleet(
         return fleet
     mail = _read_mail_of_all_addresses(home, environ, fleet)
     lock = _inspect_registry_lock_twice_if_stuck(home)
-    return fleet._replace(mail=MappingProxyType(mail), lock=lock, aside=snoozes.read_snoozes(home, environ).by_handle)
+    return fleet._replace(mail=MappingProxyType(mail), lock=lock, snoozes=snoozes.read_snoozes(home, environ).by_handle)
 
 
 def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> Fleet:

@@ -87,9 +87,9 @@ async def test_marking_a_registered_turn_seen_tells_its_terminal_unless_the_writ
 
 async def test_new_snooze_keeps_the_snooze_of_an_agent_whose_mail_is_not_counted_yet(core):
     show_terminals(core, Scene({"api": "? make", "web": "o"}))
-    core.update_fleet(mail={}, aside=dict.fromkeys(("web-box", "gone-box"), AgentStateWhenSnoozed("idle", unread=2)))
+    core.update_fleet(mail={}, snoozes=dict.fromkeys(("web-box", "gone-box"), AgentStateWhenSnoozed("idle", unread=2)))
     assert (await CommandContext(core).run_command(SnoozeWaitingAgent("api-box", True))).succeeded
-    assert core.fleet.aside.keys() == {"api-box", "web-box"}
+    assert core.fleet.snoozes.keys() == {"api-box", "web-box"}
 
 
 async def test_marking_a_turn_seen_tells_the_terminal_that_alone_reported_it(core, seen_rows):

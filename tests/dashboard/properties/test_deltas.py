@@ -170,7 +170,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     service_failures=st.lists(st.builds(ServiceFailure, TEXT, TEXT, NUMBER), max_size=2).map(tuple),
     live_secs=NUMBER,
     doubt_secs=NUMBER,
-    aside=mapping(ASIDE),
+    snoozes=mapping(ASIDE),
     role=st.sampled_from(EngineRole),
     read_only_reason=TEXT,
     events=COUNT,
@@ -242,7 +242,13 @@ def crossed(was: Fleet, newer: Fleet) -> Fleet:
 
 
 def orders(fleet: Fleet) -> list[list[str]]:
-    return [list(fleet.agents), list(fleet.mail), list(fleet.aside), list(fleet.rows), list(fleet.mail_notice_failures)]
+    return [
+        list(fleet.agents),
+        list(fleet.mail),
+        list(fleet.snoozes),
+        list(fleet.rows),
+        list(fleet.mail_notice_failures),
+    ]
 
 
 def test_generated_fleets_cover_every_field() -> None:

@@ -125,7 +125,7 @@ def test_cached_list_equals_a_full_rebuild_after_any_change(random, machine):
             marks = marks.with_preferences(prefix + random.choice(LIST_KEYS), mark)
         elif action < 0.78 and (agents := list(get_roster(fleet))):
             agent = random.choice(agents)
-            fleet = fleet._replace(aside={agent.wire_key: capture_state_for_snooze(agent)})
+            fleet = fleet._replace(snoozes={agent.wire_key: capture_state_for_snooze(agent)})
         else:
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
         client.fleet = fleet

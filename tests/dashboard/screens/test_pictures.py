@@ -49,7 +49,7 @@ STATES = {
     "loading": ("S", "", Fleet(home="/home/me/.sot-comm", host="box")),
     "empty": ("S", "", fleet(agents=agents({ME: ENTRIES[ME]}), mail={ME: unread_summary(0)})),
     "filtered": ("M", "slash w o r k", PLAIN),
-    "snoozed": ("S", "", fleet(aside={"MyRepo-box": capture_state_for_snooze(get_roster(PLAIN).find("MyRepo-box"))})),
+    "snoozed": ("S", "", fleet(snoozes={"MyRepo-box": capture_state_for_snooze(get_roster(PLAIN).find("MyRepo-box"))})),
     "unreadable": ("SM", "", fleet(registry=BROKEN)),
     "other-version": ("S", "", fleet(registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW, version=2))),
     "fault": (

@@ -60,7 +60,7 @@ def test_list_is_kept_if_only_fields_that_it_does_not_read_change():
 
 def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
     # test_overview_cache.py has these.
-    per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "aside", "queues", "pull_requests"}
+    per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "snoozes", "queues", "pull_requests"}
     per_agent |= {"checks", "planned"}
     per_agent |= {"decisions", "started_tasks", "turns"}  # they reach an entry through its agent's view
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS - {"git"}:

@@ -225,7 +225,7 @@ async def test_push_refused_by_the_server_is_retried_after_a_pause(phone, core):
 async def test_dialog_is_not_pushed_while_pushes_are_held(phone, core, hold):
     show_terminals(core, Scene({"api": "? make"}))
     if hold == "snooze":
-        core.update_fleet(aside={"api-box": capture_state_for_snooze(get_roster(core.fleet).find("api-box"))})
+        core.update_fleet(snoozes={"api-box": capture_state_for_snooze(get_roster(core.fleet).find("api-box"))})
     elif hold == "limit":
         phone.pusher.budget.try_use_push_allowance = lambda **_: False
     else:

@@ -137,7 +137,7 @@ class Scene(FakeClient):
                 self.put(handle.removesuffix("-box"), "o")
             case SnoozeWaitingAgent(handle):
                 self.show(
-                    self.fleet._replace(aside={handle: capture_state_for_snooze(get_roster(self.fleet).find(handle))})
+                    self.fleet._replace(snoozes={handle: capture_state_for_snooze(get_roster(self.fleet).find(handle))})
                 )
         return answer
 

@@ -183,8 +183,8 @@ def test_true_state_is_shown_in_place_of_an_unproved_or_masking_one():
 )
 def test_snooze_ends_on_more_feedback_or_another_question(before, after):
     aside = {first(before).wire_key: capture_state_for_snooze(first(before))}
-    assert why(before._replace(aside=aside)) is None
-    assert why(after._replace(aside=aside))
+    assert why(before._replace(snoozes=aside)) is None
+    assert why(after._replace(snoozes=aside))
 
 
 @pytest.mark.guard

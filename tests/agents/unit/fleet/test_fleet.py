@@ -307,7 +307,7 @@ def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
 
 def aside(fleet: Fleet, *handles: str) -> Fleet:
     return fleet._replace(
-        aside=MappingProxyType({name: capture_state_for_snooze(get_roster(fleet).find(name)) for name in handles})
+        snoozes=MappingProxyType({name: capture_state_for_snooze(get_roster(fleet).find(name)) for name in handles})
     )
 
 
@@ -337,7 +337,7 @@ def test_snoozed_agent_needs_the_user_again_when_something_changes(
     said: dict[str, object], unread: int, again: bool
 ) -> None:
     before = aside(fleet_of({"a": BLOCKED}, {"a": 1}), "a")
-    after = fleet_of({"a": said}, {"a": unread})._replace(aside=before.aside)
+    after = fleet_of({"a": said}, {"a": unread})._replace(snoozes=before.snoozes)
     assert (get_reason_agent_needs_user(after, get_roster(after).find("a"), NOW) is not None) is again
 
 

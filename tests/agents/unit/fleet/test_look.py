@@ -124,7 +124,7 @@ def test_startup_list_has_the_sessions_and_snoozes_if_no_engine_runs(home, monke
     Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
     assert not snoozes.write_snoozes(home, os.environ, {"a": AgentStateWhenSnoozed("blocked", "", 0, "")})
     found = from_registry.build_startup_agent_snapshot(home, os.environ, settings)
-    assert (list(found.agents), list(found.aside), found.host, found.operator) == (["a"], ["a"], "box", "")
+    assert (list(found.agents), list(found.snoozes), found.host, found.operator) == (["a"], ["a"], "box", "")
 
     path = Path(endpoints.local_socket_path(home, os.environ))
     path.parent.mkdir(parents=True)

@@ -82,7 +82,7 @@ async def test_search_shows_a_broadcast_in_many_inboxes_as_one_line(comm_home: P
 async def test_line_of_a_snoozed_agent_says_snoozed(width: int) -> None:
     shown = fleet()
     one = get_roster(shown).find("MyRepo-box")
-    aside = shown._replace(aside=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
+    aside = shown._replace(snoozes=MappingProxyType({"MyRepo-box": capture_state_for_snooze(one)}))
     app = SotApp(FakeClient(aside))
     async with app.run_test(size=(width, 40)) as pilot:
         await pilot.pause()

@@ -84,7 +84,7 @@ async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home:
         put_entries(comm_home, bob=DONE)
         await eventually(lambda: "bob" in second.fleet.agents, "it is live")
         assert (await second.run_command(SnoozeWaitingAgent("bob"))).succeeded
-        await eventually(lambda: "bob" in first.fleet.aside, "one engine")
+        await eventually(lambda: "bob" in first.fleet.snoozes, "one engine")
         assert not told
 
 

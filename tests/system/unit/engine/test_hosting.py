@@ -370,7 +370,7 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
         await looked(one)
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert outcome == CommandOutcome(succeeded=True, message="set @anna aside until something changes")
-        assert dict(one.fleet.aside) == {
+        assert dict(one.fleet.snoozes) == {
             "anna": AgentStateWhenSnoozed("done", one.fleet.agents["anna"].status_at, 0, "")
         }
         assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
@@ -380,17 +380,17 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
             succeeded=False, message="@anna does not need you"
         )
     async with engine(home) as one:
-        assert list(one.fleet.aside) == ["anna"]
+        assert list(one.fleet.snoozes) == ["anna"]
         await looked(one)
         put_entries(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
         await eventually(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
         # A mark of what is no longer so goes with the next one that is set.
         await one.run_command(SnoozeWaitingAgent("bob"))
-        assert list(one.fleet.aside) == ["bob"]
+        assert list(one.fleet.snoozes) == ["bob"]
         assert (await one.run_command(SnoozeWaitingAgent("bob", aside=False))).message == "@bob needs you again"
-        assert dict(one.fleet.aside) == {}
+        assert dict(one.fleet.snoozes) == {}
     async with engine(home) as one:
-        assert dict(one.fleet.aside) == {}
+        assert dict(one.fleet.snoozes) == {}
 
 
 @pytest.mark.local_disk
@@ -405,7 +405,7 @@ async def test_need_is_not_snoozed_and_says_why_if_its_file_cannot_be_written(co
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert not outcome.succeeded
         assert outcome.message.startswith(f"@anna was not snoozed: {path} could not be read: ")
-        assert dict(one.fleet.aside) == {}
+        assert dict(one.fleet.snoozes) == {}
         assert path.read_text() == "{"
 
 
