@@ -134,11 +134,11 @@ async def _snooze_waiting_agent(context: CommandContext, command: answers.Snooze
     fleet = context.core.fleet
     handle = command.handle
     agent = get_roster(fleet).find(handle)
-    if agent is None or (command.aside and get_reason_agent_needs_user(fleet, agent, core.home.clock.now()) is None):
+    if agent is None or (command.snoozed and get_reason_agent_needs_user(fleet, agent, core.home.clock.now()) is None):
         return CommandOutcome.failure(f"@{handle} does not need you")
     name = agent.mention
     marks = {key: mark for key, mark in fleet.snoozes.items() if _should_keep_snooze(fleet, key)}
-    if command.aside:
+    if command.snoozed:
         marks[handle] = capture_state_for_snooze(agent)
     else:
         marks.pop(handle, None)
@@ -146,7 +146,7 @@ async def _snooze_waiting_agent(context: CommandContext, command: answers.Snooze
     if error:
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
     core.update_fleet(snoozes=marks)
-    sentence = f"set {name} aside until something changes" if command.aside else f"{name} needs you again"
+    sentence = f"set {name} aside until something changes" if command.snoozed else f"{name} needs you again"
     return CommandOutcome(succeeded=True, message=sentence)
 
 

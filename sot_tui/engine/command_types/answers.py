@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.json_values import json_keys
 from sot_tui.engine.command_types.command import (
     READS,
     USER_ONLY,
@@ -27,12 +28,13 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
     handle: str
 
 
+@json_keys(snoozed="aside")
 @frozen
 class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITES):
     """Snooze an agent's request for attention until the agent's state changes. `aside=False` ends the snooze."""
 
     handle: str
-    aside: bool = True
+    snoozed: bool = True
 
 
 @frozen

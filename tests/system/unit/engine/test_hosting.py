@@ -387,7 +387,7 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
         # A mark of what is no longer so goes with the next one that is set.
         await one.run_command(SnoozeWaitingAgent("bob"))
         assert list(one.fleet.snoozes) == ["bob"]
-        assert (await one.run_command(SnoozeWaitingAgent("bob", aside=False))).message == "@bob needs you again"
+        assert (await one.run_command(SnoozeWaitingAgent("bob", snoozed=False))).message == "@bob needs you again"
         assert dict(one.fleet.snoozes) == {}
     async with engine(home) as one:
         assert dict(one.fleet.snoozes) == {}
