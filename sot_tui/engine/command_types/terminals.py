@@ -65,11 +65,12 @@ class StartRowResult(CommandResult):
         return cls(succeeded=False, message=reason)
 
 
+@json_keys(caller_pid="asker")
 @frozen
 class UsesCallerEnvironment:
     """Mixin for commands whose result depends on the environment of the dashboard that sends them."""
 
-    asker: int = field(default=0, kw_only=True)
+    caller_pid: int = field(default=0, kw_only=True)
     """That dashboard's pid, filled in by the control socket; 0 if it hosts the engine itself."""
 
 

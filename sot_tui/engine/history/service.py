@@ -227,7 +227,8 @@ async def _read_conversation_page(context: CommandContext, command: ReadConversa
 async def _search_conversations(context: CommandContext, command: SearchConversations) -> ConversationSearchResults:
     if not command.offset and not context.get(HistoryService).has_search(command.search_id):
         archive = TranscriptArchive(
-            context.home, await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+            context.home,
+            await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid),
         )
         may_index = command.may_index and context.core.fleet.role is not EngineRole.READ_ONLY
         context.get(HistoryService).start_search(archive, replace(command, may_index=may_index))
@@ -237,7 +238,7 @@ async def _search_conversations(context: CommandContext, command: SearchConversa
 @command_handler(ListFinishedWork, rescan=False)
 async def _list_finished_agent_tasks(context: CommandContext, command: ListFinishedWork) -> FinishedTasksThisWeek:
     archive = TranscriptArchive(
-        context.home, await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+        context.home, await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid)
     )
     return await context.get(HistoryService).list_finished_work(archive, command)
 

@@ -92,7 +92,7 @@ class UsageLimitHandler:
             *(
                 self._continue_at_reset(agent)
                 if agent in later
-                else self._resume_and_send_continue_prompt(rows, agent, command.asker)
+                else self._resume_and_send_continue_prompt(rows, agent, command.caller_pid)
                 for agent in due
             )
         )
@@ -158,7 +158,9 @@ class UsageLimitHandler:
         agent = get_roster(core.fleet).find_in_terminal(row.id)
         was_limited = agent and agent.status(core.home.clock.now()).state is State.LIMITED
         copy_conversation = partial(copy_conversation_to_account, core.home, row, command.account)
-        if refused := await rows.restarts.change_account(row.id, command.account, command.asker, copy_conversation):
+        if refused := await rows.restarts.change_account(
+            row.id, command.account, command.caller_pid, copy_conversation
+        ):
             return CommandOutcome(succeeded=False, message=refused.message)
         if was_limited:
             outcome = await self._prompts.send_continue(
@@ -182,7 +184,7 @@ async def _change_account(context: CommandContext, command: ChangeAccount) -> Co
 @command_handler(PlanHandOver, rescan=False)
 async def _plan_hand_over(context: CommandContext, command: PlanHandOver) -> HandOverPlan:
     try:
-        return await context.get(HandOverService).plan(command.row, command.asker)
+        return await context.get(HandOverService).plan(command.row, command.caller_pid)
     except UnreadableError as error:
         return command.build_failure(error.message)
 

@@ -98,7 +98,7 @@ class HandOverService:
     async def request(self, command: HandOverWork) -> str:
         """Begin a hand-over, and return a sentence that says so."""
         async with self._request_lock:
-            plan = await self.plan(command.row, command.asker)
+            plan = await self.plan(command.row, command.caller_pid)
             if command.agent not in plan.successors:
                 raise RefusedError(f"'{command.agent}' is not installed, or cannot be prompted")
             if command.notes not in {"", plan.notes}:
@@ -108,7 +108,7 @@ class HandOverService:
             first = AgentLaunch(row.agent, row.account, row.arguments, row.program)
             successor = _plan_successor(first, command.agent, os.path.dirname(plan.notes))
             try:
-                denied = await self._write_notes(row, agent, successor, plan.notes, command.asker)
+                denied = await self._write_notes(row, agent, successor, plan.notes, command.caller_pid)
             except (OSError, SotError) as error:
                 raise RefusedError(f"Its conversation could not be passed on: {describe_error(error)}") from error
             hand_over = HandOver(
@@ -121,7 +121,7 @@ class HandOverService:
                 notes=plan.notes,
                 resumes_first=not agent.ended,
             )
-            self._callers[row.id] = command.asker
+            self._callers[row.id] = command.caller_pid
             await self._journal.save(row.id, hand_over)
         self._requested.set()
         left_out = f", without the answers so far, as it may not read {sanitize_line(denied)}" if denied else ""

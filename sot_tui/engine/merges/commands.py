@@ -73,7 +73,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
     previews = await _run_task_in_worker(
         context,
         tuple[MergePreview, ...],
-        command.asker,
+        command.caller_pid,
         task="plan",
         agents=agents,
         tasks=await context.in_thread(_read_tasks, context, command.agents),
@@ -185,7 +185,7 @@ async def _queue_merges(context: CommandContext, command: QueueMerges) -> Comman
     if not command.batch or not command.requests:
         raise RefusedError("Name a batch and at least one merge")
     asked_by = f"the user {event_log.describe_command_origin(context.origin)}"
-    await context.get(MergeQueue).enqueue_merges(command.batch, command.requests, asked_by, command.asker)
+    await context.get(MergeQueue).enqueue_merges(command.batch, command.requests, asked_by, command.caller_pid)
     merges = ", ".join(f"{item.shown.branch} at {item.shown.head[:12]}" for item in command.requests)
     return CommandOutcome(succeeded=True, message=f"Queued for merging: {merges}")
 
@@ -221,7 +221,9 @@ async def _read_merge_output(context: CommandContext, command: ReadMergeOutput) 
 
 @command_handler(PlanMergeUndo, rescan=False)
 async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> MergeUndoPreview:
-    plan = await _run_task_in_worker(context, MergeUndoPreview, command.asker, task="plan undo", folder=command.folder)
+    plan = await _run_task_in_worker(
+        context, MergeUndoPreview, command.caller_pid, task="plan undo", folder=command.folder
+    )
     name_tasks = partial(context.get(MergeQueue).name_tasks_in, repository=plan.repository)
     facts = tuple((label, name_tasks(text)) for label, text in plan.facts)
     plan = replace(plan, title=name_tasks(plan.title), facts=facts, error=name_tasks(plan.error))
@@ -243,16 +245,16 @@ async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOut
     pull_requests = await context.in_thread(PullRequestCache(context.home, context.core.environ).read)
     for _, request in pull_requests.list_combined_requests():
         if (request.repository, request.commit) == (command.repository, command.commit):
-            end = await _run_task_in_worker(context, RequestEnd, command.asker, task="withdraw", request=request)
+            end = await _run_task_in_worker(context, RequestEnd, command.caller_pid, task="withdraw", request=request)
             await publish_request_end(context.core, end)
             return CommandOutcome(succeeded=True, message=end.summary)
     await context.get(MergedTaskTracker).update()  # after the undo, their work no longer counts as merged
     with queue.showing_undo(command.commit) as show_step:
-        message = await _run_task_in_worker(context, str, command.asker, task="undo", command=command)
+        message = await _run_task_in_worker(context, str, command.caller_pid, task="undo", command=command)
         # The plan announces that agents are resumed only if it restores worktrees, and nothing unannounced may start.
         if RESUME_HINT in message:
             show_step("the work is back; resuming the agents")
-            resumed = await undone_tasks.resume_undone_tasks(context, command.commit, command.asker)
+            resumed = await undone_tasks.resume_undone_tasks(context, command.commit, command.caller_pid)
             if resumed:
                 landed = sum(merge.commit == command.commit for merge in context.core.fleet.merges.values())
                 message = message.replace(RESUME_HINT, _describe_resumed_tasks(resumed, landed))
@@ -288,7 +290,7 @@ async def _plan_discard(context: CommandContext, command: PlanDiscard) -> Discar
 async def _discard_worktree(context: CommandContext, command: DiscardWorktree) -> CommandOutcome:
     _refuse_if_being_merged(context, command.folder)
     message = await _run_task_in_worker(
-        context, str, command.asker, task="discard", folder=command.folder, ignored=command.ignored
+        context, str, command.caller_pid, task="discard", folder=command.folder, ignored=command.ignored
     )
     job = context.get(MergeQueue).find_last_job_in_folder(command.folder)
     if job and job.progress.state in {MergeState.FAILED, MergeState.HANDED_BACK}:

@@ -36,7 +36,7 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
         raise RefusedError(f"Nothing was done, since {status.reason}")
     workers = context.get(MergeQueue).workers
     task = {"task": "unblock", "folder": agent.work_folder}
-    remedy = await workers.run(Remedy, await workers.read_environment(command.asker), task)
+    remedy = await workers.run(Remedy, await workers.read_environment(command.caller_pid), task)
     agents = await context.in_thread(_index_by_checkout, core.fleet, agent)
 
     for moved in remedy.moved:

@@ -31,7 +31,7 @@ async def resume_undone_tasks(context: CommandContext, commit: str, asker: int) 
         folder = task.account or catalog.get_agent_definition(task.kind).default_folder(core.environ)
         past = PastConversation(task.conversation, folder)
         started = await context.run_command(
-            CreateRow("", task.folder, task.kind, past=past, title=task.title, asker=asker)
+            CreateRow("", task.folder, task.kind, past=past, title=task.title, caller_pid=asker)
         )
         if started.succeeded:
             count += 1

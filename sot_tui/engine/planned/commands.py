@@ -76,7 +76,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
 
     core = context.core
     trials = context.get(agents.AgentTrials)
-    read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.asker, command.root)
+    read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
     shells = {
         key: await read_shell(key, preview=command.preview) for key in agent_choice.list_requested_agents(command)
     }

@@ -156,7 +156,9 @@ async def _start_pull_request_preview_job(
         "into": command.into,
         "session": session,
     }
-    return context.get(PullRequestJobs).start(command.asker, request, partial(_publish_pull_request_statuses, context))
+    return context.get(PullRequestJobs).start(
+        command.caller_pid, request, partial(_publish_pull_request_statuses, context)
+    )
 
 
 @command_handler(RunPlannedPullRequestStep, rescan=False)
@@ -169,7 +171,7 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
         await _publish_pull_request_statuses(context)
 
     request = {"task": "run", "folder": folder, "command": command}
-    return context.get(PullRequestJobs).start(command.asker, request, log_result, exclusive_folder=folder)
+    return context.get(PullRequestJobs).start(command.caller_pid, request, log_result, exclusive_folder=folder)
 
 
 @command_handler(ReadPullRequestFeedback, rescan=False)
@@ -177,7 +179,9 @@ async def _read_pull_request_feedback(
     context: CommandContext, command: ReadPullRequestFeedback
 ) -> PullRequestJobProgress:
     request = {"task": "feedback", "folder": _find_agent_folder(context, command.agent)}
-    return context.get(PullRequestJobs).start(command.asker, request, partial(_publish_pull_request_statuses, context))
+    return context.get(PullRequestJobs).start(
+        command.caller_pid, request, partial(_publish_pull_request_statuses, context)
+    )
 
 
 @command_handler(WaitForPullRequestJob, rescan=False)

@@ -67,7 +67,7 @@ async def _save_review_comment(context: CommandContext, command: SaveReviewComme
 @command_handler(RequestReview, log=EventTopic.ROW, rescan=False)
 async def _request_review(context: CommandContext, command: RequestReview) -> CommandOutcome:
     review = await context.get(ReviewerService).request(
-        command.folder, command.reviewer, after_check=command.after_check, caller_pid=command.asker
+        command.folder, command.reviewer, after_check=command.after_check, caller_pid=command.caller_pid
     )
     return CommandOutcome(succeeded=True, message=review.describe())
 

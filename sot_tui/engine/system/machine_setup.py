@@ -42,25 +42,25 @@ _SETTINGS_CHANGED = "The agents' settings have changed since you were asked, so 
 
 @command_handler(PreviewHookSetup, rescan=False)
 async def _handle_preview_hook_setup(context: CommandContext, command: PreviewHookSetup) -> HookSetupPreview:
-    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid)
     return await context.in_thread(_preview_hook_setup, context.home, environ)
 
 
 @command_handler(ApplyHookSetup, rescan=False)
 async def _handle_apply_hook_setup_command(context: CommandContext, command: ApplyHookSetup) -> CommandOutcome:
-    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid)
     return await context.in_thread(_apply_hook_setup, context.home, environ, command)
 
 
 @command_handler(PreviewPushSetup, rescan=False)
 async def _handle_preview_push_setup(context: CommandContext, command: PreviewPushSetup) -> PushSetupPreview:
-    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid)
     return await context.in_thread(_preview_push_setup, context.home, environ)
 
 
 @command_handler(ApplyPushSetup, rescan=False)
 async def _handle_apply_push_setup_command(context: CommandContext, command: ApplyPushSetup) -> CommandOutcome:
-    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+    environ = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid)
     return await context.in_thread(_save_topic_and_send_test_push, context.home, environ, command)
 
 

@@ -118,7 +118,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
         for existing in rows.list_rows():
             if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
                 return StartRowResult(succeeded=True, message="", row=existing.id)
-        shell = await rows.create_terminal(replace(wanted, asker=command.asker, size=command.size))
+        shell = await rows.create_terminal(replace(wanted, asker=command.caller_pid, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
         return build_refusal_result(shell)
     return StartRowResult(succeeded=True, message=f"opened a shell in {shell.cwd}", row=shell.id)
@@ -146,7 +146,7 @@ async def _stop_agent_or_remove_terminal(
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
     rows = context.get(TerminalServices).require_rows()
-    row = await rows.restarts.restart_agent(command.row, command.asker, command.size)
+    row = await rows.restarts.restart_agent(command.row, command.caller_pid, command.size)
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.message)
     return CommandOutcome(succeeded=True, message=f"agent '{row.label}' is running again")
@@ -156,7 +156,11 @@ async def _resume_terminal(context: CommandContext, command: command_types.Resum
 async def _get_resume_command(
     context: CommandContext, command: command_types.GetResumeCommand
 ) -> command_types.ResumeCommandLine:
-    return await context.get(TerminalServices).require_rows().restarts.build_resume_command(command.row, command.asker)
+    return (
+        await context.get(TerminalServices)
+        .require_rows()
+        .restarts.build_resume_command(command.row, command.caller_pid)
+    )
 
 
 @command_handler(command_types.ReadRemoteScreen)
@@ -176,7 +180,7 @@ async def _list_branches(
 @command_handler(command_types.ListShellWarnings, rescan=False)
 async def _list_shell_warnings(context: CommandContext, command: command_types.ListShellWarnings) -> CommandOutcome:
     read_shell = context.get(CallerEnvironmentResolver).read_shell
-    shell = await read_shell(command.asker, command.folder, catalog.SHELL.key, preview=True)
+    shell = await read_shell(command.caller_pid, command.folder, catalog.SHELL.key, preview=True)
     return CommandOutcome(succeeded=True, message=". ".join(shell.notes))
 
 
@@ -189,11 +193,11 @@ async def _suggest_folders_for_new_agent(
     fleet = context.core.fleet
     login = None
     if context.origin.machine:
-        login = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.asker)
+        login = await context.get(CallerEnvironmentResolver).get_environment(context.origin, command.caller_pid)
 
     def build_folder_suggestions() -> command_types.FolderSuggestions:
         # Some agents may be only on the caller's PATH.
-        callers_env = login or processes.read_selected_env_vars(command.asker, ["PATH"]) or {}
+        callers_env = login or processes.read_selected_env_vars(command.caller_pid, ["PATH"]) or {}
         callers_path = callers_env.get("PATH", "")
         path = f"{callers_path}:{environ.get('PATH', os.defpath)}"
         folders = new_row.list_folder_completions({**environ, "PATH": path}, fleet, command.prefix)
@@ -229,7 +233,7 @@ def validate_and_fill_resume_request(
     try:
         # A trial plan for a terminal that does not exist, to learn whether the agent could be started.
         row = Row(id="", slug="", label="", root=request.root, created=0, agent=request.agent, past=past)
-        caller_env = environment_origin.resolve_agent_environment(home, environ, request.asker)
+        caller_env = environment_origin.resolve_agent_environment(home, environ, request.caller_pid)
         launch.plan_launch(home, row, agent_shell.read_for_terminal(home, caller_env, row), engine_info, resumes=False)
     except AgentUnavailable as unavailable:
         return TerminalRequestRefused("unsupported_agent_on_this_host", str(unavailable))
@@ -270,7 +274,7 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
         refusal = await rows.change_launch_settings(row.id, past=request.past, **changes)
-        row = refusal or await rows.restarts.restart_agent(row.id, request.asker, request.size)
+        row = refusal or await rows.restarts.restart_agent(row.id, request.caller_pid, request.size)
     if isinstance(row, TerminalRequestRefused):
         return StartRowResult(succeeded=False, message=row.message, code=row.code)
     return StartRowResult(succeeded=True, message=f"agent '{row.label}' switched to another conversation", row=row.id)

@@ -218,7 +218,7 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
         return denied
     if isinstance(command, UsesCallerEnvironment):
         # The pid comes from the kernel, whatever the command itself claims.
-        command = cast("Any", replace(command, asker=request.peer.pid))
+        command = cast("Any", replace(command, caller_pid=request.peer.pid))
     if "once" in request.as_dict():
         return await _run_command_at_most_once(context, request, command, origin)
     outcome = await _run_command_for_peer(context, request.peer, command, origin)

@@ -159,7 +159,7 @@ async def test_link_opened_by_an_agent_gets_no_mail_of_other_machines(ops):
 
 async def test_real_sender_counts_if_a_command_names_another_process(ops):
     await ops.ask(USER, "tui.do", command="list_folders", fields={"prefix": "", "asker": 1})
-    assert ops.engine.commands[0].asker == USER
+    assert ops.engine.commands[0].caller_pid == USER
 
 
 async def test_command_that_is_repeated_or_declared_not_run_does_not_run(ops):
