@@ -37,7 +37,7 @@ async def _inspect_registry_and_inbox_locks(
 
 @command_handler(locks.PauseRegistryWrites)
 async def _pause_registry_writes(context: CommandContext, command: locks.PauseRegistryWrites) -> CommandOutcome:
-    context.core.set_writes_paused(paused=command.rest)
+    context.core.set_writes_paused(paused=command.paused)
     return CommandOutcome(succeeded=True)
 
 

@@ -43,6 +43,7 @@ class InspectAllLocks(Command[RegistryAndInboxLockStates], name="look_at_locks",
     """
 
 
+@json_keys(paused="rest")
 @frozen
 class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WRITES):
     """Pause the engine's own registry writes while a lock recovery dialog is open, or resume them.
@@ -51,7 +52,7 @@ class PauseRegistryWrites(Command[CommandOutcome], name="rest_writes", access=WR
     update could clear the lock while the user is still deciding.
     """
 
-    rest: bool
+    paused: bool
 
     def build_refusal(self, reason: str) -> CommandOutcome:  # noqa: ARG002
         """Report success even when the engine refuses to run this command.

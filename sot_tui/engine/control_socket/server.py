@@ -341,7 +341,7 @@ class ControlServer:
             # longer end those pauses itself.
             while connection.write_pauses:
                 connection.write_pauses -= 1
-                await self._client.run_command(PauseRegistryWrites(rest=False))
+                await self._client.run_command(PauseRegistryWrites(paused=False))
             writing.cancel()
             with suppress(asyncio.CancelledError):
                 await writing

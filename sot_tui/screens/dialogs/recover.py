@@ -72,12 +72,12 @@ class LockRecoveryDialog(YesNoDialog[None]):
     def on_unmount(self) -> None:
         """Resume the engine's registry writes, however the dialog was closed."""
         self.app.run_worker(
-            self.window_state.client.run_command(PauseRegistryWrites(rest=False)), group="rest", exit_on_error=False
+            self.window_state.client.run_command(PauseRegistryWrites(paused=False)), group="rest", exit_on_error=False
         )
 
     @work(group="rest", exit_on_error=False)
     async def _pause_registry_writes(self) -> None:
-        await self.window_state.client.run_command(PauseRegistryWrites(rest=True))
+        await self.window_state.client.run_command(PauseRegistryWrites(paused=True))
 
     def refresh_from_agent_snapshot(self) -> None:
         """Report when another process has released or taken over the lock."""

@@ -238,7 +238,7 @@ async def test_lock_is_not_offered_again_after_a_failed_second_check_and_writes_
             dialog.action_confirm()
         await one.until(lambda: not dialog.is_attached)
         assert len(scene.commands_of_type(commands.ClearStaleRegistryLock)) == 1
-        assert [command.rest for command in scene.commands_of_type(commands.PauseRegistryWrites)] == [True, False]
+        assert [command.paused for command in scene.commands_of_type(commands.PauseRegistryWrites)] == [True, False]
 
 
 @pytest.mark.guard

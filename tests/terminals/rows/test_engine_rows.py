@@ -72,7 +72,7 @@ async def test_no_row_is_stamped_while_a_recover_dialog_is_open(
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
         await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
         assert engine.rows is not None
-        await engine.run_command(PauseRegistryWrites(rest=True))
+        await engine.run_command(PauseRegistryWrites(paused=True))
         agents = {"api-box": {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}}
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
         row = await engine.rows.create_terminal(
@@ -82,7 +82,7 @@ async def test_no_row_is_stamped_while_a_recover_dialog_is_open(
         await eventually(lambda: engine.fleet.rows[row.id].phase == "ready")
         await asyncio.sleep(0.5)
         assert last_seen(comm_home, "api-box") == "2020-01-01T00:00:00Z"
-        await engine.run_command(PauseRegistryWrites(rest=False))
+        await engine.run_command(PauseRegistryWrites(paused=False))
         await eventually(lambda: last_seen(comm_home, "api-box") > "2026")
 
 

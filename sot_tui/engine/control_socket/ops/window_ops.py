@@ -276,9 +276,9 @@ async def _pause_or_resume_registry_writes(
 
     A request to resume is ignored unless the same dashboard has paused them.
     """
-    if not command.rest and not peer.write_pauses:
+    if not command.paused and not peer.write_pauses:
         return CommandOutcome(succeeded=True)
-    peer.write_pauses += 1 if command.rest else -1
+    peer.write_pauses += 1 if command.paused else -1
     return await context.client.run_command(command)
 
 

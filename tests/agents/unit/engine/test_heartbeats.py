@@ -44,11 +44,11 @@ async def test_heartbeat_waits_while_writes_are_paused_and_stamps_only_our_entri
     scene.write_registry(h={}, far={"host": "atlas"})
     core = load_registry(scene)
     before = scene.read_registry()
-    await CommandContext(core).run_command(PauseRegistryWrites(rest=True))
+    await CommandContext(core).run_command(PauseRegistryWrites(paused=True))
     async with stamp_agents(open_dashboard(core), "h", "far", "unknown"):
         await asyncio.sleep(5)
         assert scene.read_registry() == before
-        await CommandContext(core).run_command(PauseRegistryWrites(rest=False))
+        await CommandContext(core).run_command(PauseRegistryWrites(paused=False))
         await asyncio.sleep(1)
     assert scene.read_registry() == before | {"h": {"host": "box", "last_seen": stamp(5)}}
 

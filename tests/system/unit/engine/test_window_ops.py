@@ -195,13 +195,13 @@ async def test_engine_resumes_its_writes_once_the_window_that_paused_them_is_gon
         await window.send_hello(role="fe")
         for rest in (True, True, False):
             await window.ask("tui.do", {"command": "rest_writes", "fields": {"rest": rest}})
-        rests = [PauseRegistryWrites(rest=True), PauseRegistryWrites(rest=True), PauseRegistryWrites(rest=False)]
+        rests = [PauseRegistryWrites(paused=True), PauseRegistryWrites(paused=True), PauseRegistryWrites(paused=False)]
         assert one.engine.commands == rests
         window.writer.transport.abort()
         async with asyncio.timeout(DEADLINE_S):
             while len(one.engine.commands) == len(rests):  # noqa: ASYNC110  (nobody tells)
                 await asyncio.sleep(0.005)
-        assert one.engine.commands == [*rests, PauseRegistryWrites(rest=False)]
+        assert one.engine.commands == [*rests, PauseRegistryWrites(paused=False)]
 
 
 @dataclass(frozen=True)
