@@ -186,7 +186,7 @@ def append_to_event_log(home: CommHome, environ: Mapping[str, str], lines: Itera
 def append_to_log_file(home: CommHome, path: str, lines: Iterable[EventLogEntry]) -> None:
     """Append lines to the log file at `path`. Raises UnreadableError if they could not all be written."""
     data = "".join(
-        f"{format_timestamp(line.at)} {line.what.value} {sanitize_line(line.text)}\n" for line in lines
+        f"{format_timestamp(line.at)} {line.topic.value} {sanitize_line(line.text)}\n" for line in lines
     ).encode()
     try:
         log_file.append_with_rotation(home.disk, path, data)

@@ -65,7 +65,7 @@ class ShownPushTracker:
         new_pushes = []
         for event in events:
             key = (event.at, event.text)
-            if event.what in _TOASTED and event.at >= self._opened_at and key not in self._shown:
+            if event.topic in _TOASTED and event.at >= self._opened_at and key not in self._shown:
                 self._shown[key] = None
                 new_pushes.append(event)
         for key in list(self._shown)[: max(0, len(self._shown) - SHOWN_LIMIT)]:
@@ -126,7 +126,7 @@ class NewNotificationCollector:
         events = (await self._event_reader.read_new_events()).lines
         prefix = f"{self.machine.machine}: " if self.machine.machine else ""
         toasts = [(prefix + text, good) for text, good in format_push_toasts(self._pushes.take_new_pushes(events))]
-        return toasts, any(event.what is EventTopic.NOTICE for event in events)
+        return toasts, any(event.topic is EventTopic.NOTICE for event in events)
 
 
 def build_notification_escape_sequence(osc: str, text: str, environ: Mapping[str, str]) -> str:

@@ -159,7 +159,7 @@ class EventsScreen(BaseScreen[None]):
         if kind:
             pieces.append(
                 StyledTextSpan(
-                    show.fit_to_width(event.what.value, kind) + " ", "count" if not event.succeeded else "dim"
+                    show.fit_to_width(event.topic.value, kind) + " ", "count" if not event.succeeded else "dim"
                 )
             )
         room = max(0, width - 4 - _TIME_CELLS - 2 - (kind + 1 if kind else 0) - 1)
@@ -204,7 +204,7 @@ MAX_EVENTS = 2000
 
 def _event_matches_filter_term(event: EventLogEntry, term: filters.FilterTerm) -> bool:
     if term.field == "kind":
-        is_match = event.what.value.startswith(term.text)
+        is_match = event.topic.value.startswith(term.text)
     else:
-        is_match = term.text in event.text.casefold() or term.text in event.what.value
+        is_match = term.text in event.text.casefold() or term.text in event.topic.value
     return is_match is not term.negated

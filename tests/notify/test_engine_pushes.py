@@ -65,7 +65,7 @@ def engine(home: CommHome, topic: ScriptedNtfy | None) -> Engine:
 async def said(one: Engine, words: str) -> bool:
     """Tell whether a line about pushes, or about who takes them, says so."""
     lines = (await one.run_command(ReadEventLog())).lines
-    return any(words in each.text for each in lines if each.what in {EventTopic.PUSH, EventTopic.ENGINE})
+    return any(words in each.text for each in lines if each.topic in {EventTopic.PUSH, EventTopic.ENGINE})
 
 
 async def until_said(one: Engine, words: str) -> None:
@@ -178,14 +178,14 @@ async def test_each_new_hook_decision_is_an_event_line_and_earlier_ones_are_not(
         lines = [
             each
             for each in (await one.run_command(ReadEventLog())).lines
-            if each.what in {EventTopic.PUSH, EventTopic.UNPUSHED}
+            if each.topic in {EventTopic.PUSH, EventTopic.UNPUSHED}
         ]
         # At the moment of the decision, by which it is the same line in the log of every engine.
         moments = [decision_feed.parse_timestamp(each["time"]) for each in log()[1:]]
         assert [each.at for each in lines] == moments
         kept = os.path.realpath(f"{base}/{decision_log.FILE_NAME}")
         assert list_open_files_below(kept)
-        assert [(each.what, each.succeeded, each.text) for each in lines] == [
+        assert [(each.topic, each.succeeded, each.text) for each in lines] == [
             (EventTopic.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
             (EventTopic.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
             (EventTopic.PUSH, False, "“Docs” was not delivered (turn finished)"),

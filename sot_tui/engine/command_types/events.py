@@ -47,7 +47,7 @@ class EventTopic(Enum):
     """A service failed, restarted or recovered, or the file watcher restarted."""
 
 
-@json_keys(succeeded="good")
+@json_keys(succeeded="good", topic="what")
 @dataclass(frozen=True, slots=True)
 class EventLogEntry:
     """One line of the event log. Its text may quote untrusted text."""
@@ -55,7 +55,7 @@ class EventLogEntry:
     number: int
     """The line's position in this engine's log, starting at 1."""
     at: float
-    what: EventTopic
+    topic: EventTopic
     text: str
     succeeded: bool = True
     """False when something failed or was refused."""

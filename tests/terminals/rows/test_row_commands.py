@@ -105,7 +105,7 @@ async def test_row_created_in_a_subfolder_belongs_to_the_project(comm_home: Path
         assert engine.fleet.rows[done.row].label == "api"
         assert engine.fleet.rows[done.row].handle == ""
         (line,) = [one for one in (await engine.run_command(ReadEventLog())).lines if one.text == done.message]
-        assert line.what is EventTopic.ROW
+        assert line.topic is EventTopic.ROW
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ async def test_refused_create_says_why_and_makes_nothing(
         assert words in done.message
         assert not engine.fleet.rows
         last = (await engine.run_command(ReadEventLog())).lines[-1]
-        assert (last.what, last.text, last.succeeded) == (EventTopic.ROW, done.message, False)
+        assert (last.topic, last.text, last.succeeded) == (EventTopic.ROW, done.message, False)
 
 
 @pytest.mark.guard
@@ -226,7 +226,7 @@ async def test_ended_row_that_is_kept_shows_its_end_and_can_run_again(comm_home:
         gone = await engine.run_command(StopAgentTerminal(row, remove=True))
         assert gone == CommandOutcome(succeeded=True, message="agent 'api' is removed")
         assert not engine.fleet.rows
-        said = [one.text for one in (await engine.run_command(ReadEventLog())).lines if one.what is EventTopic.ROW]
+        said = [one.text for one in (await engine.run_command(ReadEventLog())).lines if one.topic is EventTopic.ROW]
         assert [ended.message, again.message, twice.message, gone.message] == [
             text for text in said if text in {ended.message, again.message, twice.message, gone.message}
         ]
@@ -262,7 +262,7 @@ async def test_answer_is_typed_and_logged_if_the_same_dialog_is_still_open(comm_
         lines = [
             (one.text, one.succeeded)
             for one in (await engine.run_command(ReadEventLog())).lines
-            if one.what is EventTopic.ROW
+            if one.topic is EventTopic.ROW
         ]
         assert (f"in the first dashboard: {done.message}", True) in lines
         assert (f"in the first dashboard: {other.message}", False) in lines

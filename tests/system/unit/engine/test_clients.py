@@ -165,7 +165,7 @@ async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: 
         assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
         events = await do(ReadEventLog())
         assert {EventTopic.ENGINE, EventTopic.OPERATOR, EventTopic.MAIL, EventTopic.DONE} <= {
-            line.what for line in events.lines
+            line.topic for line in events.lines
         }
         page = await do(ReadInbox("anna"))
         assert [letter.text for letter in page.messages] == [ODD, "to all"]
@@ -434,7 +434,7 @@ async def test_refused_caller_is_named_in_the_log_and_nothing_is_done(comm_home)
         (line,) = (
             line
             for line in (await engine.run_command(ReadEventLog())).lines
-            if line.what is EventTopic.WIRE and not line.succeeded
+            if line.topic is EventTopic.WIRE and not line.succeeded
         )
         assert str(os.getpid()) in line.text
         assert not engine.fleet.away

@@ -59,7 +59,7 @@ async def test_user_is_joined_once_if_a_scan_read_the_registry_just_before_the_j
     async with connect(put_entries(comm_home, anna=DONE)) as window:
         await eventually(lambda: sum(scans) >= 2, "two scans that list the user")
         lines = (await window.run_command(ReadEventLog())).lines
-        assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
+        assert sum(line.topic is EventTopic.OPERATOR for line in lines) == 1
 
 
 @pytest.mark.slow
@@ -78,7 +78,7 @@ async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home:
             "the very same fleet",
         )
         lines = (await second.run_command(ReadEventLog())).lines
-        assert sum(line.what is EventTopic.OPERATOR for line in lines) == 1
+        assert sum(line.topic is EventTopic.OPERATOR for line in lines) == 1
         told: list[None] = []
         second.subscribe_to_changes(lambda: told.append(None))()
         put_entries(comm_home, bob=DONE)

@@ -114,7 +114,9 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
             assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
             await eventually(lambda: not second.fleet.agents["anna"].done, "it writes")
             lines = [
-                line.text for line in (await second.run_command(ReadEventLog())).lines if line.what is EventTopic.ENGINE
+                line.text
+                for line in (await second.run_command(ReadEventLog())).lines
+                if line.topic is EventTopic.ENGINE
             ]
             assert lines == [why, f"started, watching {comm_home}"]
 
@@ -285,7 +287,7 @@ async def test_each_event_is_kept_in_memory_and_in_the_file(comm_home: Path) -> 
         await eventually(lambda: one.fleet.get_mail("anna").unread == 1, "the count")
         await one.run_command(RemoveStaleAddress("gone"))
         lines = (await one.run_command(ReadEventLog())).lines
-        told = [(line.what, line.text.split(":")[0], line.succeeded) for line in lines]
+        told = [(line.topic, line.text.split(":")[0], line.succeeded) for line in lines]
         assert told[:2] == [
             (EventTopic.ENGINE, f"started, watching {comm_home}", True),
             (EventTopic.OPERATOR, "joined as @operator-box", True),

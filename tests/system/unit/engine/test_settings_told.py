@@ -27,7 +27,9 @@ def settings(text: str) -> None:
 async def test_each_of_several_wrong_keys_is_reported_once(comm_home: Path) -> None:
     settings('colour = 1\nsound = true\nmouse = "maybe"\n')
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        told = [line.text for line in (await engine.run_command(ReadEventLog(0))).lines if line.what is EventTopic.DUTY]
+        told = [
+            line.text for line in (await engine.run_command(ReadEventLog(0))).lines if line.topic is EventTopic.DUTY
+        ]
         stand = [fault.message for fault in engine.fleet.service_failures]
         for words in WRONG.values():
             assert len([line for line in told if words in line]) == 1, told
