@@ -76,12 +76,12 @@ class LockRecoveryStatus(Enum):
     """The holder was not proved dead, or the lock could not be cleared. The message says what to do."""
 
 
-@json_keys(message="sentence")
+@json_keys(message="sentence", outcome="what")
 @frozen
 class LockRecoveryResult(CommandResult):
     """The result of `ClearStaleRegistryLock`, with a one-line message."""
 
-    what: LockRecoveryStatus
+    outcome: LockRecoveryStatus
     message: str
 
     @classmethod

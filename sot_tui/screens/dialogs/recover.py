@@ -186,13 +186,13 @@ class LockRecoveryDialog(YesNoDialog[None]):
         finally:
             self._busy = False
         self.window_state.show_command_result(
-            CommandOutcome(succeeded=answer.what is not LockRecoveryStatus.REFUSED, message=answer.message)
+            CommandOutcome(succeeded=answer.outcome is not LockRecoveryStatus.REFUSED, message=answer.message)
         )
         if not self.is_open:
             return
-        if answer.what is LockRecoveryStatus.CLEARED:
+        if answer.outcome is LockRecoveryStatus.CLEARED:
             self.dismiss()
-        elif answer.what is LockRecoveryStatus.ANOTHER:
+        elif answer.outcome is LockRecoveryStatus.ANOTHER:
             self._show_recovery_result(answer.message)
         else:
             # The second check did not prove the holder dead. Show the reason in place of the button.

@@ -46,7 +46,7 @@ def test_recovery_reports_that_another_process_was_first(scene, monkeypatch):
     reader = RegistryAndLockReader(scene.home)
     record = lock.read_text().strip()
     monkeypatch.setattr(registry_lock, "clear_stale_lock", lambda _: SimpleNamespace(by_another=True, message=""))
-    assert reader.clear_lock_of_dead_holder(record).what is LockRecoveryStatus.ANOTHER
+    assert reader.clear_lock_of_dead_holder(record).outcome is LockRecoveryStatus.ANOTHER
     lock.unlink()
     assert "the registry lock is free" in reader.clear_lock_of_dead_holder(record).message
 
@@ -59,7 +59,7 @@ def test_recovery_does_not_report_a_lock_as_cleared_if_it_cannot_be_removed(scen
 
     monkeypatch.setattr(scene.home.disk, "unlink", refuse)
     result = RegistryAndLockReader(scene.home).clear_lock_of_dead_holder(lock.read_text().strip())
-    assert result.what is LockRecoveryStatus.REFUSED
+    assert result.outcome is LockRecoveryStatus.REFUSED
 
 
 async def test_comm_home_is_not_recreated_after_the_user_deletes_it(scene):

@@ -159,7 +159,7 @@ async def test_each_command_returns_its_own_outcome_type(comm_home: Path, kind: 
         assert (await do(InspectRegistryLock())).phase is RegistryLockPhase.FREE
         locks = await do(InspectAllLocks())
         assert (locks.registry.phase, locks.markers.chain) == (RegistryLockPhase.FREE, ())
-        assert (await do(ClearStaleRegistryLock("nothing"))).what is LockRecoveryStatus.ANOTHER
+        assert (await do(ClearStaleRegistryLock("nothing"))).outcome is LockRecoveryStatus.ANOTHER
         assert not (await do(SnoozeWaitingAgent("anna"))).succeeded
         assert not (await do(ResumeRow("none"))).succeeded
         assert (await do(ListFolders(f"{comm_home}/in"))).names == (f"{comm_home}/inbox",)
@@ -224,7 +224,7 @@ async def test_lock_of_a_dead_holder_is_recovered(comm_home: Path, kind: str, po
         kill(holder)
         seen = await at.client.run_command(InspectRegistryLock())
         done = await at.client.run_command(ClearStaleRegistryLock(seen.record))
-        assert done.what in {LockRecoveryStatus.CLEARED, LockRecoveryStatus.REFUSED}
+        assert done.outcome in {LockRecoveryStatus.CLEARED, LockRecoveryStatus.REFUSED}
         assert done.message
 
 

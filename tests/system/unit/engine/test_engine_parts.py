@@ -210,11 +210,11 @@ def test_recover_leaves_a_free_lock_or_another_holders_lock_alone(comm_home: Pat
     home = CommHome(str(comm_home))
     ensure_comm_home(home)
     observer = RegistryAndLockReader(home)
-    assert observer.clear_lock_of_dead_holder("box:m:b:n:1:2").what is LockRecoveryStatus.ANOTHER
+    assert observer.clear_lock_of_dead_holder("box:m:b:n:1:2").outcome is LockRecoveryStatus.ANOTHER
     lock = comm_home / ".registry.lock"
     lock.write_text("far:m:b:1:1:2\n")
     found = observer.clear_lock_of_dead_holder("box:m:b:n:1:2")
-    assert (found.what, found.message) == (
+    assert (found.outcome, found.message) == (
         LockRecoveryStatus.ANOTHER,
         f"{ANOTHER_WRITER}: it is held by far pid 1 start 2 now",
     )
@@ -231,7 +231,7 @@ def test_recover_gives_the_failed_line_if_the_proof_does_not_hold(comm_home: Pat
         found = RegistryAndLockReader(home).clear_lock_of_dead_holder(
             held.record.serialized_lock_file_line.rstrip("\n")
         )
-        assert found.what is LockRecoveryStatus.REFUSED
+        assert found.outcome is LockRecoveryStatus.REFUSED
         assert found.message.startswith(f"registry lock {home.registry_lock_path} is held by ")
         assert (comm_home / ".registry.lock").exists()
     finally:
