@@ -203,7 +203,7 @@ def _serialize_mail(mail: InboxSummary) -> dict[str, Any]:
         "unread": mail.unread if is_counted else None,
         "waiting": mail.waiting,
         "oldest": mail.oldest or None,
-        "words": mail.words or problem,
+        "words": mail.error or problem,
     }
 
 

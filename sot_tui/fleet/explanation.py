@@ -252,5 +252,5 @@ def _describe_mail(mail: InboxSummary, *, ended: bool) -> str:
         text = f"{mail.unread} {unread}" if mail.unread else "nothing unread"
         return f"{text} · {mail.waiting} listed, not opened yet" if mail.waiting else text
     if mail.count_status is MailCountStatus.FAULT:
-        return f"could not be counted: {mail.words}"
+        return f"could not be counted: {mail.error}"
     return str(mail.count_status.value)

@@ -35,7 +35,7 @@ def with_unanswered_mail_questions(
         asked = questions.read_questions(home, operator).values()
         answered = questions.read_replied_question_ids(home, operator)
     except UnreadableError as error:
-        return mail._replace(count_status=MailCountStatus.FAULT, words=mail.words or error.message)
+        return mail._replace(count_status=MailCountStatus.FAULT, error=mail.error or error.message)
     unopened = {item.line for item in unopened_messages}
     new = (item for item in asked if item.line in unopened or (not item.read and item.line <= mail.total))
     return mail._replace(

@@ -285,7 +285,7 @@ class PeerQuestion(NamedTuple):
     since: float
 
 
-@json_keys(count_status="trust")
+@json_keys(count_status="trust", error="words")
 class InboxSummary(NamedTuple):
     """The message counts and open questions of one inbox.
 
@@ -297,7 +297,7 @@ class InboxSummary(NamedTuple):
     """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
     oldest: str = ""
     """The sender's timestamp on the oldest unread message; empty if none or unknown."""
-    words: str = ""
+    error: str = ""
     """Why counting failed; empty otherwise."""
     total: int = 0
     """Complete lines in the inbox, for any recipient; the last good number when not COUNTED."""

@@ -96,8 +96,8 @@ def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> In
     if isinstance(result, inbox.UnreadCount):
         return InboxSummary(MailCountStatus.COUNTED, result.unread, result.oldest, total=result.total)
     if isinstance(result, inbox.InboxBusy):
-        return InboxSummary(MailCountStatus.BUSY, words=result.message)
-    return InboxSummary(MailCountStatus.FAULT, words=result.why)
+        return InboxSummary(MailCountStatus.BUSY, error=result.message)
+    return InboxSummary(MailCountStatus.FAULT, error=result.why)
 
 
 def scan_fleet(

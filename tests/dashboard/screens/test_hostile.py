@@ -81,7 +81,7 @@ def hostile_fleet() -> Fleet:
         )
         entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
     entries["operator-box"] = entry(at=None)
-    mail = {handle: InboxSummary(MailCountStatus.FAULT, words=HOSTILE[3]) for handle in entries}
+    mail = {handle: InboxSummary(MailCountStatus.FAULT, error=HOSTILE[3]) for handle in entries}
     return fleet(agents=agents(entries), mail=MappingProxyType(mail))
 
 

@@ -297,7 +297,7 @@ def test_liveness_follows_the_configured_time_limit() -> None:
 
 def test_mail_that_could_not_be_counted_is_not_explained_as_zero() -> None:
     fleet = fleet_of({"a": IDLE})._replace(
-        mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, words="Permission denied")})
+        mail=MappingProxyType({"a": InboxSummary(MailCountStatus.FAULT, error="Permission denied")})
     )
     assert (
         dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))["mail"]

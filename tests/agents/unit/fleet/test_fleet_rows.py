@@ -220,7 +220,7 @@ def test_json_gives_null_for_a_version_that_not_every_reader_can_hold_as_a_numbe
 
 def test_json_gives_null_and_a_reason_instead_of_0_for_uncounted_mail() -> None:
     mail = {
-        "me": InboxSummary(MailCountStatus.FAULT, words="no such disk"),
+        "me": InboxSummary(MailCountStatus.FAULT, error="no such disk"),
         "anna": InboxSummary(MailCountStatus.COUNTED, 3),
     }
     fleet = fleet_of(anna=entry(state="idle"), me=entry())

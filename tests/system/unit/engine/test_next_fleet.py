@@ -91,7 +91,7 @@ def test_last_good_count_stays_if_mail_cannot_be_counted(trust: MailCountStatus)
     fleet = folded(
         read(ANNA),
         UnreadCountsUpdated({"anna": InboxSummary(MailCountStatus.COUNTED, 2, "o")}),
-        UnreadCountsUpdated({"anna": InboxSummary(trust, words="w")}),
+        UnreadCountsUpdated({"anna": InboxSummary(trust, error="w")}),
     )
     assert fleet.mail["anna"] == InboxSummary(trust, 2, "o", "w")
 
