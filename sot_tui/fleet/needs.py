@@ -146,7 +146,7 @@ def _serialize_pending_request(
         program = get_terminal_program_name(row)
         folder = agent.root if agent else ""
     where = _describe_where_to_answer(agent) if agent and is_blocked else ""
-    channel = request.channel if request.options or request.words else ""
+    channel = request.channel if request.options or request.free_text_meaning else ""
     return {
         "id": request.id,
         "kind": request.kind,
@@ -162,7 +162,7 @@ def _serialize_pending_request(
         "text": "\n".join(line.replace("\n", "␊") for line in request.lines),
         "answers": _serialize_answers(request),
         "several": request.is_multi_select,
-        "words": request.words or None,
+        "words": request.free_text_meaning or None,
         "door": channel or None,
         "where": where or None,
     }

@@ -56,7 +56,7 @@ def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion)
         title=question.one_line_title,
         lines=lines,
         options=question.choices,
-        words=OWN_WORDS,
+        free_text_meaning=OWN_WORDS,
     )
 
 

@@ -226,7 +226,7 @@ class PromptQueue(NamedTuple):
 NO_QUEUE = PromptQueue()
 
 
-@json_keys(channel="door", is_multi_select="several")
+@json_keys(channel="door", is_multi_select="several", free_text_meaning="words")
 class PendingAgentRequest(NamedTuple):
     """A permission request or question that awaits the user's answer. All strings except the id are untrusted."""
 
@@ -241,7 +241,7 @@ class PendingAgentRequest(NamedTuple):
     lines: tuple[str, ...]
     """The full text."""
     options: tuple[str, ...]
-    words: str = ""
+    free_text_meaning: str = ""
     """The meaning of a free-text answer; empty if free text is not accepted."""
     is_multi_select: bool = False
     """More than one option may be chosen."""

@@ -58,7 +58,7 @@ def test_ambiguous_command_sends_nothing(run, engine, sent, words):
 
 
 def test_zero_is_a_literal_answer_to_an_open_question(run, engine):
-    engine.needs = [need(words="Your answer")]
+    engine.needs = [need(free_text_meaning="Your answer")]
     run("answer", "n1", "0")
     assert engine.commands == [("answer_need", {"id": "n1", "numbers": [], "text": "0"})]
 

@@ -71,7 +71,7 @@ class PendingRequest:
             title=" ".join(form.title[:TEXT_LIMIT].split()),
             lines=tuple(map(_escape_invisible_characters, form.lines)),
             options=tuple(map(_escape_invisible_characters, form.options)),
-            words=form.words,
+            free_text_meaning=form.words,
             is_multi_select=form.is_multi_select,
             asker=self.asker[:NAME_LIMIT],
             pid=self.pid,
@@ -219,15 +219,15 @@ def parse_chosen_option_indexes(request: PendingAgentRequest, command: AnswerAge
         if len(numbers) > 1:
             raise RefusedError(f"{NO_NUMBER} refuses the request, so it cannot be combined with other answers")
         return REFUSAL
-    if not request.options and not request.words:
+    if not request.options and not request.free_text_meaning:
         raise RefusedError(f"{request.id} takes no answer from here; answer it in its terminal")
-    if not numbers and not request.words:
+    if not numbers and not request.free_text_meaning:
         raise RefusedError(f"{request.id} is answered by keys, so it takes a number and no words")
     if len(command.text) > MAX_ANSWER_CHARS:
         raise RefusedError(f"an answer has up to {MAX_ANSWER_CHARS:,} characters")
     if len(numbers) > 1 and not request.is_multi_select:
         raise RefusedError(f"{request.id} takes only one answer")
-    hint = ", and takes words" if request.words else ""
+    hint = ", and takes words" if request.free_text_meaning else ""
     for number in numbers:
         if not 1 <= number <= len(request.options):
             raise RefusedError(f"{request.id} has no answer {number}; it has {len(request.options)}{hint}")

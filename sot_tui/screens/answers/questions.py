@@ -110,15 +110,15 @@ def question_from_request(request: PendingAgentRequest, project: str = "") -> Ag
 
     If the request accepts free text, an extra answer after the last option opens the text field.
     """
-    if not request.options and not request.words:
+    if not request.options and not request.free_text_meaning:
         return AgentQuestion(request.lines or (request.title,), (), request, project=project)
     is_question = request.kind == QUESTION
     answers = [
         AnswerOption(key, label, TICK if request.is_multi_select else _classify_answer_option(request, index))
         for index, (key, label) in enumerate(zip(_OPTION_KEYS[:-1], request.options, strict=False))
     ]
-    if request.words:
-        answers.append(AnswerOption(_OPTION_KEYS[len(answers)], f"{request.words} …", FREE_TEXT))
+    if request.free_text_meaning:
+        answers.append(AnswerOption(_OPTION_KEYS[len(answers)], f"{request.free_text_meaning} …", FREE_TEXT))
     answers.append(AnswerOption(NO_KEY, "No, decline to answer" if is_question else NO, effects.DENY))
     if request.is_multi_select:
         answers.append(AnswerOption(SUBMIT_KEY, "Submit", effects.CHOICE))

@@ -45,7 +45,7 @@ class TextAnswerDialog(Dialog[bool]):
     def compose(self) -> ComposeResult:
         request = self._request
         options = [f"{number}  {label}" for number, label in enumerate(request.options, 1) if request.is_multi_select]
-        meaning = "Numbers like 1,3, or your own words" if request.is_multi_select else request.words
+        meaning = "Numbers like 1,3, or your own words" if request.is_multi_select else request.free_text_meaning
         with Vertical(id="own"):
             yield show.make_text_line(f"{self._line.caption}: {request.title}", "b", id="own-question")
             yield show.SanitizedTextWidget(

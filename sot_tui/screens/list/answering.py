@@ -98,7 +98,7 @@ class QuestionAnswerer:
     def free_text_key_hint_label(self) -> str:
         """The label of the key hint for a free-text answer. Empty if the shown request accepts none."""
         question = self._pane.shown_question.question
-        if question is None or not question.request.words:
+        if question is None or not question.request.free_text_meaning:
             return ""
         return "no, say why" if question.request.kind == PERMISSION else "own answer"
 
