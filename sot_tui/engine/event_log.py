@@ -91,7 +91,7 @@ def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLi
 
 def _describe_registry_read(before: Fleet, event: RegistryLoadFailed | RegistryLoaded) -> EventLogLineContent | None:
     """Return a line only if the outcome differs from that of the last read, since the registry is polled."""
-    was_unreadable = before.registry.reading is RegistryReadStatus.UNREADABLE
+    was_unreadable = before.registry.status is RegistryReadStatus.UNREADABLE
     if isinstance(event, RegistryLoaded):
         return EventLogLineContent(EventTopic.REGISTRY, "it can be read again") if was_unreadable else None
     if was_unreadable and before.registry.why == event.reason:

@@ -492,7 +492,7 @@ def format_window_title(
 
     `unseen_machines` are phrases to add to the title, about machines whose agents' states are unknown.
     """
-    reading = fleet.registry.reading
+    reading = fleet.registry.status
     phrases = [*unseen_machines]
     if reading is RegistryReadStatus.UNREADABLE:
         phrases.insert(0, "the address book cannot be read")

@@ -336,10 +336,11 @@ class RegistryReadStatus(Enum):
     UNREADABLE = "unreadable"
 
 
+@json_keys(status="reading")
 class RegistryReadResult(NamedTuple):
     """Whether the registry could be read, and its protocol version."""
 
-    reading: RegistryReadStatus = RegistryReadStatus.NOT_YET
+    status: RegistryReadStatus = RegistryReadStatus.NOT_YET
     read_at: float | None = None
     """The time of the last successful read, from which the fleet's agents date."""
     missing: bool = False

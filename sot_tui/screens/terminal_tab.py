@@ -52,7 +52,7 @@ def build_terminal_tab_title_and_status(window_state: WindowState) -> TabTitleAn
     messages = sum(machine.unopened_message_count for machine in window_state.machines.values())
     sees_all_agents = (
         not unseen_machines
-        and fleet.registry.reading not in {RegistryReadStatus.NOT_YET, RegistryReadStatus.UNREADABLE}
+        and fleet.registry.status not in {RegistryReadStatus.NOT_YET, RegistryReadStatus.UNREADABLE}
         and not window_state.is_loading_machines
     )
     return TabTitleAndStatus(

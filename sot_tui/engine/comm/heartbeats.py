@@ -167,7 +167,7 @@ class RegistryHeartbeatSender:
 
     def on_registry_scanned(self) -> None:
         """Record whether the registry was readable, and register the user's address again if its entry is gone."""
-        if self._core.fleet.registry.reading is not RegistryReadStatus.PRESENT:
+        if self._core.fleet.registry.status is not RegistryReadStatus.PRESENT:
             self._readable.clear()
             return
         self._readable.set()
@@ -266,7 +266,7 @@ class RegistryHeartbeatSender:
         """Wait until the registry is readable. An unreadable registry is never written to or replaced."""
         while not await wait_for_event(self._readable, _READ_SECS):
             # On a busy machine, the first read may still be under way.
-            if self._core.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+            if self._core.fleet.registry.status is RegistryReadStatus.UNREADABLE:
                 message = "you are not joined while the registry cannot be read"
                 self._core.apply_event(ServiceFailed("operator", message, self._home.clock.now()))
                 await self._readable.wait()

@@ -71,7 +71,7 @@ class WorkerLauncher:
 
     async def _list_occupants(self, _: object) -> list[AgentOrShellInFolder]:
         fleet = self._core.fleet
-        if fleet.registry.reading is not RegistryReadStatus.PRESENT:
+        if fleet.registry.status is not RegistryReadStatus.PRESENT:
             raise RefusedError(
                 "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
             )

@@ -44,7 +44,7 @@ def _list_refusals(core: EngineCore, task: PlannedTask) -> Iterator[PlanWarning]
         )
     if os.path.realpath(paths.tui_state_folder(core.environ)).startswith(f"{task.folder}/"):
         yield PlanWarning(REFUSAL, "Its folder holds sot-tui's own files, so it cannot start there", "Choose another")
-    if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+    if fleet.registry.status is RegistryReadStatus.UNREADABLE:
         yield PlanWarning(REFUSAL, "The address book is unreadable, so no agent can start", "Run sot-tui doctor")
     for fault in fleet.service_failures:
         if fault.service in {"rows", "prompts", "checks", "continuing"}:

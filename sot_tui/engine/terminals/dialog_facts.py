@@ -41,7 +41,7 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
     """
     missing: dict[Agent, entry_updates.StatusUpdate] = {}
     waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
-    if fleet.registry.reading is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
+    if fleet.registry.status is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
         return missing
     for agent in get_roster(fleet):
         entry = agent.entry

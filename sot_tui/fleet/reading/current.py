@@ -36,7 +36,7 @@ def read_fleet(home: CommHome, environ: Mapping[str, str], registry: Registry, *
     except _NoAnswerError:
         is_engine_silent = True
     else:
-        if fleet and fleet.registry.reading is RegistryReadStatus.PRESENT:
+        if fleet and fleet.registry.status is RegistryReadStatus.PRESENT:
             return fleet
     from sot_tui.fleet.reading import scan  # noqa: PLC0415  (slow to import, and not needed while an engine answers)
 

@@ -154,7 +154,7 @@ class TurnTracker:
             return
         if fleet.registry.missing and self._needs is None:
             self._needs = set()  # without a registry there are no needs, so the first one is new
-        if fleet.registry.reading is not RegistryReadStatus.PRESENT or not fleet.mail.keys() >= fleet.agents.keys():
+        if fleet.registry.status is not RegistryReadStatus.PRESENT or not fleet.mail.keys() >= fleet.agents.keys():
             return  # a need that comes back after a failed read is not new
         known = self._needs
         self._needs = set()

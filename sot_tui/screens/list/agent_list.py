@@ -236,7 +236,7 @@ class AgentList(LineList):
         )
         pieces = entry_rows.render_entry_row(appearance, slot)
         # Dim an entry that shows only the last known state.
-        if machine.outage or machine.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+        if machine.outage or machine.fleet.registry.status is RegistryReadStatus.UNREADABLE:
             pieces = tuple(StyledTextSpan(piece.text, "dim") for piece in pieces)
         return slot.key, pieces
 

@@ -30,9 +30,9 @@ def format_empty_list_text(window_state: WindowState) -> Content:
     unseen_machines = describe_machines_with_stale_data(window_state)
     if unseen_machines:
         return show.make_sanitized_content(f"No agents are known: {', '.join(unseen_machines)}.")
-    if fleet.registry.reading is RegistryReadStatus.NOT_YET:
+    if fleet.registry.status is RegistryReadStatus.NOT_YET:
         return Content("")
-    if fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+    if fleet.registry.status is RegistryReadStatus.UNREADABLE:
         return Content("Agents cannot be listed until the address book can be read.")
     paragraphs = [Content.styled("No agents yet.", "b")]
     if fleet.is_host:

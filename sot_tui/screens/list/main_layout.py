@@ -132,7 +132,7 @@ class AgentListScreenLayout:
         self._refresh_git_status_of_selected_agent(line)
         # Without an agent to show, the pane explains why. An empty list shrinks to one row to make room for that.
         placeholder = Content("")
-        if window_state.has_no_agents and window_state.fleet.registry.reading is RegistryReadStatus.NOT_YET:
+        if window_state.has_no_agents and window_state.fleet.registry.status is RegistryReadStatus.NOT_YET:
             line = None
         elif window_state.has_no_agents:
             line = None

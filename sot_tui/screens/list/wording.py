@@ -309,7 +309,7 @@ def format_read_only_or_away_banner(fleet: Fleet) -> Content:
 def format_registry_problem_banner(fleet: Fleet, now: float) -> Content:
     """Return the banner that describes a registry problem and how to fix it. Empty if there is none."""
     registry = fleet.registry
-    if registry.reading is not RegistryReadStatus.UNREADABLE:
+    if registry.status is not RegistryReadStatus.UNREADABLE:
         if registry.version is None or registry.version == PROTOCOL_VERSION:
             return Content("")
         return show.make_sanitized_content(

@@ -22,7 +22,7 @@ def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
         if state.outage:
             problems.append(state.outage.format_short_status(now))
         # This machine has the empty name, and is left out here.
-        elif name and state.fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+        elif name and state.fleet.registry.status is RegistryReadStatus.UNREADABLE:
             problems.append(f"{name}: address book unreadable")
         elif name and state.fleet.lock.is_stuck:
             problems.append(f"{name}: locked")

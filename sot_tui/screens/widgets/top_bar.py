@@ -164,9 +164,9 @@ class TopBar(show.ClickableButtonLine):
         parts = [*counts] or [(outage.format_no_waiting_agents_text(window_state), "$faint", "app.show('needs')")]
         # The bar must not say that nobody waits while agents are still being read, or cannot be read.
         is_reading_machines = window_state.is_loading_machines and not counts
-        if fleet.registry.reading is RegistryReadStatus.NOT_YET or is_reading_machines:
+        if fleet.registry.status is RegistryReadStatus.NOT_YET or is_reading_machines:
             parts = [] if window_state.outage else [("Loading …", "$faint", "")]
-        elif fleet.registry.reading is RegistryReadStatus.UNREADABLE:
+        elif fleet.registry.status is RegistryReadStatus.UNREADABLE:
             parts = [*counts, ("Address book unreadable", "b $error", "")]
         problems = outage.describe_machines_with_stale_data(window_state)
         if problems:

@@ -53,7 +53,7 @@ def test_existing_needs_are_not_new_after_the_registry_was_briefly_unreadable() 
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     whole = of(a="blocked")
     needs.update(whole, NOW)
-    state = whole.registry._replace(reading=RegistryReadStatus.UNREADABLE)
+    state = whole.registry._replace(status=RegistryReadStatus.UNREADABLE)
     assert needs.update(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == []
     assert needs.update(whole, NOW) == []
 
@@ -61,7 +61,7 @@ def test_existing_needs_are_not_new_after_the_registry_was_briefly_unreadable() 
 def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first() -> None:
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     there = of(a="blocked")
-    absent = there.registry._replace(reading=RegistryReadStatus.UNREADABLE, missing=True)
+    absent = there.registry._replace(status=RegistryReadStatus.UNREADABLE, missing=True)
     none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
     assert needs.update(none, NOW) == []
     assert names(needs.update(there, NOW)) == ["a"]

@@ -167,7 +167,7 @@ async def dashboard(
         app = SotApp(engine)
         async with app.run_test(size=size, notifications=True) as pilot:
             opened = OpenDashboard(home, engine, app, pilot)
-            await opened.until(lambda: engine.fleet.registry.reading.value != "not read yet", "the first registry read")
+            await opened.until(lambda: engine.fleet.registry.status.value != "not read yet", "the first registry read")
             with patch.object(yes_no, "REACTION_SECS", 0.0):  # a pilot sees a question at once
                 yield opened
 

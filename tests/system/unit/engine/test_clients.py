@@ -123,7 +123,7 @@ async def test_client_is_notified_of_changes_and_its_fleet_equals_the_engines(
     async with client_of(kind, home, pool) as at:
         told: list[int] = []
         unheard = at.client.subscribe_to_changes(lambda: told.append(at.client.fleet.revision))
-        assert at.client.fleet.registry.reading is RegistryReadStatus.PRESENT
+        assert at.client.fleet.registry.status is RegistryReadStatus.PRESENT
         put_entries(comm_home, bob=DONE, anna=None)
         await eventually(lambda: "bob" in at.client.fleet.agents, "the newcomer")
         await eventually(

@@ -81,7 +81,7 @@ def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
 
 
 async def looked(one: Engine) -> None:
-    await eventually(lambda: one.fleet.registry.reading is not RegistryReadStatus.NOT_YET, "a look")
+    await eventually(lambda: one.fleet.registry.status is not RegistryReadStatus.NOT_YET, "a look")
     await eventually(lambda: set(one.fleet.mail) == set(one.fleet.agents), "the counts")
 
 
@@ -186,13 +186,13 @@ async def test_read_only_engine_changes_no_byte_anywhere(comm_home: Path) -> Non
 
 async def test_read_only_engine_reports_a_missing_comm_home_and_creates_none(comm_home: Path) -> None:
     async with engine(CommHome(str(comm_home)), WHY) as one:
-        await eventually(lambda: one.fleet.registry.reading is RegistryReadStatus.UNREADABLE, "a look")
+        await eventually(lambda: one.fleet.registry.status is RegistryReadStatus.UNREADABLE, "a look")
         assert one.fleet.registry.missing
         assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
         assert one.fleet.service_failures == ()
         assert not comm_home.exists()
         ensure_comm_home(CommHome(str(comm_home)))
-        await eventually(lambda: one.fleet.registry.reading is RegistryReadStatus.PRESENT, "somebody made one")
+        await eventually(lambda: one.fleet.registry.status is RegistryReadStatus.PRESENT, "somebody made one")
     assert os.listdir(comm_home.parent / "state") == []
 
 

@@ -61,7 +61,7 @@ def test_unreadable_registry_keeps_the_last_good_agents_with_their_age() -> None
         RegistryReadStatus.UNREADABLE, 10.0, missing=False, why="it is empty", version=1
     )
     again = folded(read(ANNA, at=20.0), start=fleet)
-    assert again.registry.reading is RegistryReadStatus.PRESENT
+    assert again.registry.status is RegistryReadStatus.PRESENT
     assert again.revision == fleet.revision + 1
 
 
