@@ -94,7 +94,7 @@ def _describe_registry_read(before: Fleet, event: RegistryLoadFailed | RegistryL
     was_unreadable = before.registry.status is RegistryReadStatus.UNREADABLE
     if isinstance(event, RegistryLoaded):
         return EventLogLineContent(EventTopic.REGISTRY, "it can be read again") if was_unreadable else None
-    if was_unreadable and before.registry.why == event.reason:
+    if was_unreadable and before.registry.error == event.reason:
         return None
     return EventLogLineContent(EventTopic.REGISTRY, f"it could not be read: {event.reason}", succeeded=False)
 

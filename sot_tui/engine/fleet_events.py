@@ -131,7 +131,7 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
             after = _apply_registry_loaded_event(fleet, event)
         case RegistryLoadFailed(missing, reason, no_home):
             state = fleet.registry._replace(
-                status=RegistryReadStatus.UNREADABLE, missing=missing, why=reason, no_home=no_home
+                status=RegistryReadStatus.UNREADABLE, missing=missing, error=reason, no_home=no_home
             )
             after = fleet._replace(registry=state)
         case UnreadCountsUpdated(mail):

@@ -336,7 +336,7 @@ class RegistryReadStatus(Enum):
     UNREADABLE = "unreadable"
 
 
-@json_keys(status="reading")
+@json_keys(status="reading", error="why")
 class RegistryReadResult(NamedTuple):
     """Whether the registry could be read, and its protocol version."""
 
@@ -344,7 +344,7 @@ class RegistryReadResult(NamedTuple):
     read_at: float | None = None
     """The time of the last successful read, from which the fleet's agents date."""
     missing: bool = False
-    why: str = ""
+    error: str = ""
     """The read error; empty while reads succeed."""
     version: object = None
     """The registry's `protocol_version`, or None if it has none."""

@@ -323,5 +323,5 @@ def format_registry_problem_banner(fleet: Fleet, now: float) -> Content:
     else:
         step = UNREADABLE_REGISTRY_ADVICE.format(path=f"{fleet.home}/registry.json")
     age = f"The list below is {format_age(now - registry.read_at)} old" if registry.read_at else ""
-    cause_and_step = " — ".join(filter(None, (registry.why, step)))
+    cause_and_step = " — ".join(filter(None, (registry.error, step)))
     return _LINES.join(show.make_sanitized_content(text) for text in (REGISTRY_UNREADABLE, cause_and_step, age) if text)

@@ -210,7 +210,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
             lock=lock,
             home=text,
             host=text,
-            registry=RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW - 9, why=text, version=text),
+            registry=RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW - 9, error=text, version=text),
             service_failures=(ServiceFailure(text, text, NOW),),
         )
     )

@@ -36,7 +36,7 @@ LOCKED = fleet(lock=DEAD_HOLDER_LOCK)
 FAR = fleet(lock=OTHER_MACHINE_LOCK)
 CLEARED = fleet(last_lock_removal=RegistryLockRemoval(DEAD_HOLDER_LOCK.record, "another process (box pid 4390)", NOW))
 BROKEN = RegistryReadResult(
-    RegistryReadStatus.UNREADABLE, NOW - 14, why="it is not one JSON document with an object .agents"
+    RegistryReadStatus.UNREADABLE, NOW - 14, error="it is not one JSON document with an object .agents"
 )
 GONE = RegistryReadResult(
     RegistryReadStatus.UNREADABLE, None, True, "there is no message folder at /home/me/.sot-comm", no_home=True

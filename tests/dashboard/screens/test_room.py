@@ -30,7 +30,7 @@ from tests.support.screens.real_engine import OpenDashboard
 async def test_list_and_keys_stay_visible_in_a_short_window(size: tuple[int, int]) -> None:
     """A handle at least, and no scrollbar that takes from the columns, whatever banners there are."""
     unread = RegistryReadResult(
-        RegistryReadStatus.UNREADABLE, NOW - 40, why="it is not one JSON document with an object .agents"
+        RegistryReadStatus.UNREADABLE, NOW - 40, error="it is not one JSON document with an object .agents"
     )
     app = SotApp(FakeClient(fleet(registry=unread, lock=OTHER_MACHINE_LOCK)))
     async with app.run_test(size=size) as pilot:

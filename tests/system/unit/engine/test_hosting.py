@@ -188,7 +188,7 @@ async def test_read_only_engine_reports_a_missing_comm_home_and_creates_none(com
     async with engine(CommHome(str(comm_home)), WHY) as one:
         await eventually(lambda: one.fleet.registry.status is RegistryReadStatus.UNREADABLE, "a look")
         assert one.fleet.registry.missing
-        assert one.fleet.registry.why == f"there is no message folder at {comm_home}"
+        assert one.fleet.registry.error == f"there is no message folder at {comm_home}"
         assert one.fleet.service_failures == ()
         assert not comm_home.exists()
         ensure_comm_home(CommHome(str(comm_home)))

@@ -58,7 +58,7 @@ def test_unreadable_registry_keeps_the_last_good_agents_with_their_age() -> None
     fleet = folded(read(ANNA), RegistryLoadFailed(missing=False, reason="it is empty"))
     assert list(fleet.agents) == ["anna"]
     assert fleet.registry == RegistryReadResult(
-        RegistryReadStatus.UNREADABLE, 10.0, missing=False, why="it is empty", version=1
+        RegistryReadStatus.UNREADABLE, 10.0, missing=False, error="it is empty", version=1
     )
     again = folded(read(ANNA, at=20.0), start=fleet)
     assert again.registry.status is RegistryReadStatus.PRESENT
