@@ -163,7 +163,7 @@ class EngineCore:
         if line is not None:
             at = event.at if isinstance(event, LogOnlyEvent) else None
             self.event_buffer.add(line, self.home.clock.now() if at is None else at)
-            after = apply_event_to_fleet(after, FleetFieldsUpdated({"events": self.event_buffer.last_number}))
+            after = apply_event_to_fleet(after, FleetFieldsUpdated({"event_count": self.event_buffer.last_number}))
             self.log_pending.set()
         self.fleet = after
         if after.revision != before.revision:

@@ -491,6 +491,7 @@ class Absence(NamedTuple):
     last_lock_removal="lock_cleared",
     service_failures="faults",
     snoozes="aside",
+    event_count="events",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -519,7 +520,7 @@ class Fleet(NamedTuple):
     """The engine's role. Released windows read it under this name; code usually asks `is_host`."""
     read_only_reason: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
-    events: int = 0
+    event_count: int = 0
     """The number of events logged so far."""
     rows: Mapping[str, RowSnapshot] = MappingProxyType({})
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""

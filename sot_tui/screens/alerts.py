@@ -114,7 +114,7 @@ class NewNotificationCollector:
     def poll_event_log_for_change(self) -> bool:
         """Return whether the event log has changed since the last call."""
         previous = self._event_count
-        self._event_count = self.machine.fleet.events
+        self._event_count = self.machine.fleet.event_count
         return previous != self._event_count
 
     async def read_push_toasts_and_check_for_notice(self) -> tuple[list[tuple[str, bool]], bool]:

@@ -68,12 +68,12 @@ class EventsScreen(BaseScreen[None]):
         self._show_events()
 
     def refresh_from_agent_snapshot(self) -> None:
-        if self.is_open and self.window_state.fleet.events != self._count:
+        if self.is_open and self.window_state.fleet.event_count != self._count:
             self._fetch_events()
 
     @work(group="read", exclusive=True, exit_on_error=False)
     async def _fetch_events(self) -> None:
-        self._count = self.window_state.fleet.events
+        self._count = self.window_state.fleet.event_count
         batch = await self._event_reader.read_new_events()
         if not self.is_open:
             return

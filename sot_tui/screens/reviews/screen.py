@@ -233,7 +233,7 @@ class ChangesScreen(BaseScreen[None]):
             self.refresh_on_clock_tick()
             return
         if entry:
-            delivery_state = (entry.agent.mail, fleet.events, entry.state, fleet.queues)
+            delivery_state = (entry.agent.mail, fleet.event_count, entry.state, fleet.queues)
             if delivery_state != task.last_delivery_state:
                 task.last_delivery_state = delivery_state
                 self._update_delivery_status(entry.agent.address)

@@ -173,7 +173,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     snoozes=mapping(ASIDE),
     role=st.sampled_from(EngineRole),
     read_only_reason=TEXT,
-    events=COUNT,
+    event_count=COUNT,
     rows=mapping(ROW),
     mail_notice_failures=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),

@@ -91,7 +91,7 @@ async def test_drafts_follow_the_disk_when_the_role_changes_or_another_window_se
     await app.finish()
     assert len(app.window_state.drafts.list_unsent()) == 1
     scene.drafts.clear()
-    change(scene, events=1)
+    change(scene, event_count=1)
     await app.finish()
     assert not app.window_state.drafts.list_unsent()
 

@@ -181,7 +181,7 @@ async def test_service_stores_each_step_of_a_batch_before_the_worker_continues(e
     await engine.serve(lambda: engine.queue.enqueue_merges("new", [build_request("a"), build_request("b")], "you", 7))
     assert (stored, engine.read_states()) == ([[True, True], ["tree", ""]], {"new-1": MERGED, "new-2": FAILED})
     assert ([task["CALLER"] for task in engine.tasks], engine.queue._environments) == (["7"], {})
-    assert (engine.sent, engine.core.fleet.events) == ([MarkTurnSeen("row:a")], 2)
+    assert (engine.sent, engine.core.fleet.event_count) == ([MarkTurnSeen("row:a")], 2)
     assert (await engine.run_command(ReadMergeOutput("new-2"))).lines == ("own",)
 
 

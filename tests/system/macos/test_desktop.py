@@ -106,7 +106,7 @@ async def test_caffeinate_ends_with_away_mode_and_a_failure_is_reported(install,
     install("caffeinate", "exit 4")
     core.update_fleet(away=True)
     while not task.done():
-        core.update_fleet(events=core.fleet.events + 1)
+        core.update_fleet(event_count=core.fleet.event_count + 1)
         await asyncio.sleep(0.02)
     with pytest.raises(RefusedError, match="may fall asleep: caffeinate exited with 4"):
         await task

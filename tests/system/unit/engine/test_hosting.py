@@ -302,7 +302,7 @@ async def test_each_event_is_kept_in_memory_and_in_the_file(comm_home: Path) -> 
                 True,
             ),
         ]
-        assert one.fleet.events == lines[-1].number == len(lines)
+        assert one.fleet.event_count == lines[-1].number == len(lines)
         assert (await one.run_command(ReadEventLog(lines[-2].number))).lines == lines[-1:]
         await eventually(lambda: path.exists() and "Removed @gone" in path.read_text(encoding="utf-8"), "the file")
     written = path.read_text(encoding="utf-8").splitlines()
