@@ -176,17 +176,17 @@ def _freeze_mapping(value: Any) -> Any:
 
 def _apply_registry_loaded_event(fleet: Fleet, event: RegistryLoaded) -> Fleet:
     state = RegistryReadResult(RegistryReadStatus.PRESENT, event.at, version=event.version)
-    if event.agents == fleet.agents:
+    if event.agents == fleet.registry_entries:
         return fleet._replace(registry=state)
     agents = MappingProxyType({handle: event.agents[handle] for handle in sorted(event.agents)})
     mail = MappingProxyType({handle: mail for handle, mail in fleet.mail.items() if handle in agents})
-    return fleet._replace(agents=agents, mail=mail, registry=state)
+    return fleet._replace(registry_entries=agents, mail=mail, registry=state)
 
 
 def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Fleet:
     mail = dict(fleet.mail)
     for handle, new in counts.items():
-        if handle not in fleet.agents:
+        if handle not in fleet.registry_entries:
             continue
         old = fleet.get_mail(handle)
         # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.

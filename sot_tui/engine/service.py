@@ -105,7 +105,7 @@ FEATURES = (
 _INHERITED_FIELDS = (
     "revision",
     "operator",
-    "agents",
+    "registry_entries",
     "mail",
     "registry",
     "rows",

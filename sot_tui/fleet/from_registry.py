@@ -83,7 +83,7 @@ def build_fleet_from_registry(
         home=home.path,
         host=host,
         operator=get_user_mail_address(host, settings),
-        agents=parse_registry_agents(snapshot).agents,
+        registry_entries=parse_registry_agents(snapshot).agents,
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, home.clock.now(), version=snapshot.protocol_version),
         live_secs=registry.read_agent_liveness_timeout(),
         doubt_secs=settings.get_seconds("doubt_secs"),
@@ -105,9 +105,11 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
         initial = build_fleet_from_registry(home, environ, settings, snapshot)
     except (SotError, OSError):
         return None
-    others = {handle: agent for handle, agent in initial.agents.items() if handle != initial.operator}  # not joined yet
+    others = {
+        handle: agent for handle, agent in initial.registry_entries.items() if handle != initial.operator
+    }  # not joined yet
     return initial._replace(
-        operator="", agents=MappingProxyType(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
+        operator="", registry_entries=MappingProxyType(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
     )
 
 

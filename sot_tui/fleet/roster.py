@@ -39,7 +39,7 @@ _QUIET_FIELDS = (
     "started_tasks",
     "decisions",
 )
-JOINED_FIELDS = ("agents", *_BUSY_FIELDS, *_QUIET_FIELDS)
+JOINED_FIELDS = ("registry_entries", *_BUSY_FIELDS, *_QUIET_FIELDS)
 """The fields of the fleet that are shared out among the views."""
 _read_busy_fields = attrgetter(*_BUSY_FIELDS)
 _read_quiet_fields = attrgetter(*_QUIET_FIELDS, "host", "operator", "live_secs", "doubt_secs")
@@ -101,7 +101,7 @@ class Roster:
         self._rejections_below = {task_id: item for item in fleet.decisions.values() for task_id in item.followers}
         self._questions: dict[str, tuple[PendingAgentRequest, ...]] = {}
         for question in fleet.get_mail(fleet.operator).questions:
-            asker = question.session if question.session in fleet.agents else fleet.operator
+            asker = question.session if question.session in fleet.registry_entries else fleet.operator
             self._questions[asker] = (*self._questions.get(asker, ()), question)
         self._starting = {task.folder: task for task in fleet.planned.values() if task.note == STARTING_NOTE}
         self._add_agents(earlier, is_rest_same=is_rest_same)
@@ -148,7 +148,11 @@ class Roster:
 
     def at_address(self, address: str) -> AgentView:
         """Return the agent with this mail address. If there is none, return one that has never been seen."""
-        return self._by_key[address] if address in self._fleet.agents else self._join(address, Agent(address), None)
+        return (
+            self._by_key[address]
+            if address in self._fleet.registry_entries
+            else self._join(address, Agent(address), None)
+        )
 
     def refresh(self, agent: AgentView) -> AgentView:
         """Return the current view of an agent from an earlier roster. If it is gone, it has no terminal or session."""
@@ -158,7 +162,7 @@ class Roster:
         """Return the roster of another revision of the fleet, which is this one if no agent's data has changed."""
         is_rest_same = _read_quiet_fields(fleet) == _read_quiet_fields(self._fleet)
         if is_rest_same and _read_busy_fields(fleet) == _read_busy_fields(self._fleet):
-            if fleet.agents is self._fleet.agents:
+            if fleet.registry_entries is self._fleet.registry_entries:
                 return self
             # A shallow copy: the other thread may still be reading this roster.
             patched = object.__new__(Roster)
@@ -169,11 +173,11 @@ class Roster:
 
     def _replace_entries(self, fleet: Fleet) -> bool:
         """Take over new statuses and heartbeats, the most frequent change. Return False if a new join is needed."""
-        before = self._fleet.agents
+        before = self._fleet.registry_entries
         self._fleet = fleet
-        if list(before) != list(fleet.agents):
+        if list(before) != list(fleet.registry_entries):
             return False
-        entries = list(fleet.agents.values())
+        entries = list(fleet.registry_entries.values())
         self._agents = self._agents.copy()
         self._by_key = self._by_key.copy()
         # These iterators find the positions of the replaced entries without a Python loop over all of them.
@@ -203,7 +207,7 @@ class Roster:
     def _iter_sources(self) -> Iterator[tuple[str, Agent, RowSnapshot | None]]:
         """Yield each agent's wire key, registry entry and terminal. Those added meanwhile are not yielded again."""
         fleet = self._fleet
-        for address, entry in fleet.agents.items():
+        for address, entry in fleet.registry_entries.items():
             row = fleet.rows.get(entry.workspace_id) if entry.workspace_id else self._rows_by_address.get(address)
             yield address, entry, row if row and fleet.is_local(entry) else None
         for row in fleet.rows.values():

@@ -33,7 +33,7 @@ def match_sessions_to_agents(
     if not newest:
         return {}
     local_agents = [
-        entry for entry in fleet.agents.values() if fleet.is_local(entry) and entry.handle != fleet.operator
+        entry for entry in fleet.registry_entries.values() if fleet.is_local(entry) and entry.handle != fleet.operator
     ]
     rows = {*fleet.rows, *(entry.workspace_id for entry in local_agents if entry.workspace_id)}
     # Oldest first, so that the latest address to join with a session wins in the mappings below.

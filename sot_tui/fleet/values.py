@@ -492,6 +492,7 @@ class Absence(NamedTuple):
     service_failures="faults",
     snoozes="aside",
     event_count="events",
+    registry_entries="agents",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -503,7 +504,7 @@ class Fleet(NamedTuple):
     operator: str = ""
     """The user's own handle; empty if they have none."""
     revision: int = 0
-    agents: Mapping[str, Agent] = MappingProxyType({})
+    registry_entries: Mapping[str, Agent] = MappingProxyType({})
     """The entries from the last successful registry read, sorted by handle."""
     mail: Mapping[str, InboxSummary] = MappingProxyType({})
     registry: RegistryReadResult = RegistryReadResult()

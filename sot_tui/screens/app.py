@@ -236,7 +236,7 @@ class SotApp(PatchedApp):
         was_key_just_delivered = monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS
         if self._keys.is_empty and not was_key_just_delivered:
             return False
-        agent_count = sum(len(machine.fleet.agents) for machine in self.window_state.machines.values())
+        agent_count = sum(len(machine.fleet.registry_entries) for machine in self.window_state.machines.values())
         if agent_count <= _LONG_LIST or not self.screen_stack:
             return False
         return not self._get_tasks_blocking_next_key()

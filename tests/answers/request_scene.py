@@ -19,7 +19,7 @@ SESSION = Session("claude", "s1", "/src/shop", "shop", StatusReport("blocked", "
 async def core(tmp_path):
     home = CommHome(str(tmp_path / "comm"), procs=FakeMachine().start())
     environ = {**os.environ, "XDG_STATE_HOME": str(tmp_path / "state")}
-    no_agents = fleet(agents={}, mail={"operator-box": unread_summary(0)})
+    no_agents = fleet(registry_entries={}, mail={"operator-box": unread_summary(0)})
     async with simulate(NOW, jumps=False) as simulation:
         yield simulation.make_core(no_agents, home=home, environ=environ)
 
@@ -29,7 +29,7 @@ def show_session(core, session=SESSION, **fields):
 
 
 def show_terminals(core, scene):
-    core.update_fleet(agents=scene.fleet.agents, mail=scene.fleet.mail, rows=scene.fleet.rows)
+    core.update_fleet(registry_entries=scene.fleet.registry_entries, mail=scene.fleet.mail, rows=scene.fleet.rows)
 
 
 def draw_screen(text):

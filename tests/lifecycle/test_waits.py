@@ -43,7 +43,7 @@ def add_sibling(fleet, list_id=LIST, waiting=None, **changes):
     other = make_fleet(**changes)
     entry = ENTRY._replace(handle="b", workspace_id="b", root="/b", waiting=waiting)
     return fleet._replace(
-        agents={**fleet.agents, "b": entry},
+        registry_entries={**fleet.registry_entries, "b": entry},
         rows={**fleet.rows, "b": other.rows[ROW]._replace(id="b", root="/b")},
         sessions={**fleet.sessions, "row:b": other.sessions[AGENT]},
         started_tasks={**fleet.started_tasks, "row:b": StartedTask("task:b", list_id)},

@@ -96,7 +96,7 @@ async def test_connection_is_lost_with_a_reason_if_the_server_sends_nonsense(atl
     async with atlas.client() as client:
         assert client.status.state is ConnectionState.LOST
         assert client.status.reason.startswith("what it sent is not understood")
-        assert not client.fleet.agents
+        assert not client.fleet.registry_entries
 
 
 @pytest.mark.parametrize("text", [str(1 << 63), "[" * 40 + "]" * 40])

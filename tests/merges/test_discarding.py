@@ -122,10 +122,10 @@ async def test_x_offers_to_discard_a_worktree_that_nothing_would_keep(project, c
         project.git("worktree", "unlock", str(project.tree("a")))
         await opened.pilot.press("n")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        assert "a" in opened.fleet.agents
+        assert "a" in opened.fleet.registry_entries
         await press("x", "1 ignored path for good: notes.o.")
         await press(key, "Discarded wt/a")
-        await opened.until(lambda: "a" not in opened.fleet.agents)
+        await opened.until(lambda: "a" not in opened.fleet.registry_entries)
         message = opened.app.window_state.last_outcome.message
     assert is_gone(project)
     assert restore(project, message) == (["?? new"], {"new": "untracked\n"})

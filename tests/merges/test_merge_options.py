@@ -31,7 +31,7 @@ class MergeCommand:
         self._capfd = capfd
         self.caller = SimpleNamespace(refusal=None, name="", row="own")
         self.not_user = ""
-        self.fleet = fleet(agents=agents({name: entry(root=str(repo.tree(name))) for name in "ab"}), mail={})
+        self.fleet = fleet(registry_entries=agents({name: entry(root=str(repo.tree(name))) for name in "ab"}), mail={})
         self.plans = {str(repo.tree(name)): repo.planned(name, check="make")._replace(keep_reason="") for name in "ab"}
         self.result = MergeResult(ok=True, message=FORGED)
         self.acts = []

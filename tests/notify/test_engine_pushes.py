@@ -128,7 +128,7 @@ def log() -> list[Mapping[str, str]]:
 async def test_engine_does_not_listen_if_no_sender_is_configured(comm_home: Path) -> None:
     """An `accepted` must never swallow an event."""
     async with engine(put_entries(comm_home), None) as one:
-        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.registry_entries, "the join")
         await eventually(one.serving.is_set, "the control socket, whose duty began before")
         assert not os.path.exists(path())
         assert not dials()
@@ -281,7 +281,7 @@ async def test_new_mail_is_pushed_once_and_existing_mail_is_not_even_after_a_res
 ) -> None:
     home = put_entries(comm_home)
     async with engine(home, None) as one:
-        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.registry_entries, "the join")
         for number in range(20):
             mail(home, f"old {number}")
     async with engine(home, topic):
@@ -373,7 +373,7 @@ async def test_mail_push_also_waits_after_the_topic_rate_limits_a_hooks_push(
 async def test_all_mail_of_a_replaced_inbox_is_checked(comm_home: Path, topic: ScriptedNtfy) -> None:
     home = put_entries(comm_home)
     async with engine(home, topic) as one:
-        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.registry_entries, "the join")
         for number in range(40):
             mail(home, f"old {number}")
         await eventually(lambda: one.fleet.get_mail(OPERATOR).total == 40, "all are counted")
@@ -399,7 +399,7 @@ async def test_unusable_push_record_is_an_error_that_sends_nothing_and_keeps_the
     async with engine(home, topic) as one:
         await eventually(lambda: [each for each in one.fleet.service_failures if each.service == "push"], "the fault")
         assert "move it aside" in one.fleet.service_failures[0].message
-        await eventually(lambda: OPERATOR in one.fleet.agents, "the join")
+        await eventually(lambda: OPERATOR in one.fleet.registry_entries, "the join")
         mail(home, "please look")
         await eventually(lambda: one.fleet.get_mail(OPERATOR).unread, "it is counted")
         assert kept.read_text() == "{"

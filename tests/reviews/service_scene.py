@@ -28,7 +28,7 @@ async def core(tmp_path):
     """List the agent `here` in `tmp_path`, and `away` on another machine. The check service only records its calls."""
     listed = agents({"here": entry(root=str(tmp_path)), "away": entry("atlas", root="/away")})
     async with simulate(NOW) as simulation:
-        core = simulation.make_core(fleet(agents=listed, role=EngineRole.HOST))
+        core = simulation.make_core(fleet(registry_entries=listed, role=EngineRole.HOST))
         core.provide(CheckService, Mock())
         yield core
 

@@ -176,7 +176,7 @@ async def test_engine_publishes_many_folders_in_one_update(comm_home, monkeypatc
     monkeypatch.setattr(status, "_MANY_FOLDERS", 2)
     monkeypatch.setattr(status, "STAT_SECS", 600)
     agents = {f"a{at}": Agent(f"a{at}", "box", root=f"{comm_home}/gone{at}") for at in range(20)}
-    core = EngineCore(CommHome(str(comm_home)), {}, Fleet(host="box", agents=agents))
+    core = EngineCore(CommHome(str(comm_home)), {}, Fleet(host="box", registry_entries=agents))
     sizes = []
     core.subscribe_to_changes(lambda: sizes.append(len(core.fleet.git)))
     service = status.GitStatusService(core)

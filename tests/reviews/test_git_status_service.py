@@ -28,7 +28,7 @@ def test_status_is_published_only_if_it_is_the_newest_of_a_local_agent(core, fol
         service.store_and_publish_git_status(place, GitSnapshot(at))
     assert {place: shown.at for place, shown in core.fleet.git.items()} == {folder: 2}
     core.get(CheckService).note_possible_edits.assert_called_once_with(folder)
-    core.update_fleet(agents={})
+    core.update_fleet(registry_entries={})
     service._update_folders()
     assert core.fleet.git == {}
 

@@ -351,6 +351,6 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         await review.act("reload")
         assert "have not been read" in await review.act("accept_task")
         assert await review.act("comment") == "There are no changes here"
-        await review.show(rows={}, agents={}, sessions={})
+        await review.show(rows={}, registry_entries={}, sessions={})
         assert "no longer in the list" in await review.act("accept_task")
         assert "no longer in the list" in await review.act("merge")

@@ -45,7 +45,7 @@ def make_fleet(*parts, **fields):
     return Fleet(
         host="box",
         rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
-        agents={part.handle: part for part in parts if isinstance(part, Agent)},
+        registry_entries={part.handle: part for part in parts if isinstance(part, Agent)},
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW),
     )._replace(**fields)
 

@@ -51,7 +51,7 @@ async def answer_mail_question(
 
     outcome = await core.run_in_thread("send", validate_and_send_answer) if operator else None
     if outcome:  # recount first, so the need is gone when the answer is confirmed
-        handles = core.fleet.agents
+        handles = core.fleet.registry_entries
         counts = await core.run_in_thread(
             "count", lambda: mailroom.count_mail_in_changed_inboxes(handles, (), operator)
         )

@@ -171,7 +171,7 @@ class RegistryHeartbeatSender:
             self._readable.clear()
             return
         self._readable.set()
-        user = self._core.fleet.agents.get(self._core.fleet.operator)
+        user = self._core.fleet.registry_entries.get(self._core.fleet.operator)
         if user and user.root == self._real_home:  # an agent may have taken the address while it was free
             self.keep_user_reachable()
         if self._core.fleet.operator and user is None:
@@ -226,7 +226,7 @@ class RegistryHeartbeatSender:
                 *find_resting_tasks(self._core.fleet, self._home.clock.now()),
                 *find_agents_awaiting_user_answer(self._core.fleet),
             )
-            unregistered = frozenset(handle for handle in handles if handle not in self._core.fleet.agents)
+            unregistered = frozenset(handle for handle in handles if handle not in self._core.fleet.registry_entries)
             is_due = schedule.is_due(handles, unregistered)
             if is_due and not await self._should_skip_heartbeat(handles, TICK_SECS):
                 await self._core.may_write.wait()

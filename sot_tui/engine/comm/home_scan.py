@@ -107,7 +107,7 @@ class MessageFolderScanner:
             self._core.update_fleet(shell_landings=landings)
 
     async def _count_changed_inboxes(self) -> None:
-        handles = self._core.fleet.agents
+        handles = self._core.fleet.registry_entries
         operator = self._core.fleet.operator
         count = partial(
             self._mailroom.count_mail_in_changed_inboxes,

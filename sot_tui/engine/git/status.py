@@ -142,7 +142,9 @@ class GitStatusService:
         changed.set()
         with self._core.listening(changed.set):
             while await changed.wait():
-                await asyncio.sleep(min(STAT_SECS, SETTLE_SECS * max(1, len(self._core.fleet.agents) / _MANY_FOLDERS)))
+                await asyncio.sleep(
+                    min(STAT_SECS, SETTLE_SECS * max(1, len(self._core.fleet.registry_entries) / _MANY_FOLDERS))
+                )
                 changed.clear()
                 if not self.watched.is_set():
                     return

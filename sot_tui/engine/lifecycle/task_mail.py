@@ -107,7 +107,7 @@ class TaskMailService:
         fleet = self._core.fleet
         # An address leaves the registry a moment before or after its terminal is removed.
         known = self._in_terminals | {agent.address for agent in agents}
-        self._in_terminals = known & fleet.agents.keys()
+        self._in_terminals = known & fleet.registry_entries.keys()
         for address in known - self._in_terminals:
             await self._tell_askers(address, _REMOVED)
         for agent in agents:

@@ -114,7 +114,7 @@ class MailNoticeService:
         count = await self._blocking(
             self._count_unread_if_notice_is_due, handle, session, batch, fleet.get_mail(handle).total
         )
-        if count is None or handle not in fleet.agents:
+        if count is None or handle not in fleet.registry_entries:
             batch.idle_since = None
             batch.tries = 0
             batch.not_before = 0.0

@@ -185,7 +185,7 @@ class SessionWatcher:
         core = self._core
         ids = {session.id for session in self._watched}
         for handle, session in core.fleet.sessions.items():
-            if session.id in ids and handle in core.fleet.agents:
+            if session.id in ids and handle in core.fleet.registry_entries:
                 clear = partial(registry.clear_done_flag, core.home, handle, core.fleet.host)
                 await core.run_registry_write("our own write (clear done)", clear)
                 core.rescan_requested.set()
@@ -193,7 +193,7 @@ class SessionWatcher:
     def _rescan_if_fleet_changed(self) -> None:
         """Request a session scan if an agent or terminal was added or removed, or a terminal's state has changed."""
         fleet = self._core.fleet
-        summary = (len(fleet.agents), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
+        summary = (len(fleet.registry_entries), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
         if summary != self._fleet_summary:
             self._fleet_summary = summary
             self._look_for_missing_sessions(fleet)
@@ -241,7 +241,7 @@ class SessionWatcher:
                     )
             self._row_conversations = {row: (session.pid, session.id) for row, session in by_row.items()}
         requests = [(server, request) for server in self.list_servers() for request in server.requests.values()]
-        links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
+        links = handle_links.read_address_to_session_links(home, environ, fleet.registry_entries)
         links_folder = handle_links.handle_session_links_folder(environ)
         # One missing folder would make the watch of all of them fail.
         if links and os.path.isdir(links_folder):

@@ -40,7 +40,11 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
     `waited` holds the addresses of agents that were seen blocked by a dialog. It is updated in place.
     """
     missing: dict[Agent, entry_updates.StatusUpdate] = {}
-    waited &= {handle for handle in waited if handle in fleet.agents and fleet.agents[handle].fact == "dialog"}
+    waited &= {
+        handle
+        for handle in waited
+        if handle in fleet.registry_entries and fleet.registry_entries[handle].fact == "dialog"
+    }
     if fleet.registry.status is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
         return missing
     for agent in get_roster(fleet):

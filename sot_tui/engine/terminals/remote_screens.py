@@ -49,7 +49,7 @@ class RemoteScreenClient:
 
         Pass `viewed` if the user has opened the screen. The agent's finished turn is then marked as seen.
         """
-        agent = fleet.agents.get(handle)
+        agent = fleet.registry_entries.get(handle)
         if agent is None:
             return RemoteAgentScreen(error=f"@{handle} is not in the registry any more")
         answer = await self._request_in_thread(fleet, agent, "pty.screen", {})
@@ -69,7 +69,7 @@ class RemoteScreenClient:
 
     async def mark_turn_seen(self, fleet: Fleet, handle: str) -> CommandOutcome:
         """Ask a remote agent's machine to mark the agent's finished turn as seen, which clears its `done` flag."""
-        agent = fleet.agents[handle]
+        agent = fleet.registry_entries[handle]
         reply = await self._request_in_thread(fleet, agent, "workspace.activate", {"read": True})
         if not isinstance(reply, str):
             if reply.payload.get("workspace_id"):

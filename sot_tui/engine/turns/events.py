@@ -84,7 +84,7 @@ class TurnEvents:
             self._changed.clear()
             self._publish()
             mark_healthy()
-            await asyncio.sleep(PAUSE_SECS * max(1, len(self._get_fleet().agents) / _MANY_AGENTS))
+            await asyncio.sleep(PAUSE_SECS * max(1, len(self._get_fleet().registry_entries) / _MANY_AGENTS))
             if self._tracker:
                 await wait_for_next_poll(self._tracker.due_at - self._clock.now(), self._changed)
             else:

@@ -40,7 +40,7 @@ def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = F
 def resolve_agent_or_task(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = False) -> AgentView:
     """Like `resolve_agent`, but it also returns a planned task."""
     name = user_input.parse_handle(query)
-    if name in fleet.agents:
+    if name in fleet.registry_entries:
         return get_roster(fleet).at_address(name)
     matches = find_matching_agents(fleet, marks, name)
     if len(matches) > 1 and not first:
@@ -50,7 +50,7 @@ def resolve_agent_or_task(fleet: Fleet, marks: UserMarks, query: str, *, first: 
         return matches[0]
     from difflib import get_close_matches  # noqa: PLC0415  (only needed after a typo)
 
-    known = [*fleet.agents, *labels.get_display_names_by_key(fleet).values()]
+    known = [*fleet.registry_entries, *labels.get_display_names_by_key(fleet).values()]
     similar = get_close_matches(name, known, n=1)
     hint = f", perhaps @{similar[0]} is meant" if similar else " (`sot-tui list` shows them)"
     raise UnknownAgentError(f"no agent is called @{name}{hint}")
@@ -63,7 +63,7 @@ def find_matching_agents(fleet: Fleet, marks: UserMarks, name: str) -> list[Agen
     Case is ignored unless there is an exact match. Raises UsageError if the name could mean several addresses.
     """
     aliases = {agent: _agent_aliases(fleet, agent, marks) for agent in get_roster(fleet).listed} if name else {}
-    for spelled in (name, user_input.parse_handle(name, fleet.agents)):
+    for spelled in (name, user_input.parse_handle(name, fleet.registry_entries)):
         matches = _find_best_matching_agents(aliases, spelled.__eq__)
         if matches:
             return matches

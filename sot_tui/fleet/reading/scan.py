@@ -143,7 +143,7 @@ def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], flee
     unopened = unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ))
     user = fleet.operator
     summaries = {}
-    for handle in filter(names.is_file_safe_handle, fleet.agents):
+    for handle in filter(names.is_file_safe_handle, fleet.registry_entries):
         summary = unopened_mail.with_unopened_message_count(count_unread_mail(home, handle), unopened.get(handle, ()))
         if handle != user:
             summary = peer_mail.read_peer_mail(home, handle, summary)
@@ -166,7 +166,7 @@ def _join_terminals_with_files(
     # Read the sources, and collect an error message for each that fails.
     with closing(SessionScanner(home, environ, settings.get_str("agent_folders"))) as scanner:
         sessions = scanner.scan_sessions()
-        links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
+        links = handle_links.read_address_to_session_links(home, environ, fleet.registry_entries)
     queues, queue_error = _read_prompt_queues(home, environ)
     fleet, errors = _with_task_files(home, environ, fleet)
     errors["prompts"] = queue_error
@@ -190,7 +190,7 @@ def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
     """Add the unanswered questions in the user's inbox, because an agent that has asked one is waiting."""
     from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
 
-    if fleet.operator not in fleet.agents:
+    if fleet.operator not in fleet.registry_entries:
         return fleet
     summary = open_questions.with_unanswered_mail_questions(
         home, fleet.operator, InboxSummary(), unopened_messages=(), listed=()
@@ -257,7 +257,7 @@ def _read_mail_of_terminals(home: CommHome, fleet: Fleet) -> dict[str, InboxSumm
     """Read the inboxes of the agents in our terminals, because the phase of a task depends on its mail."""
     from sot_tui.fleet.status.peer_mail import read_peer_mail  # noqa: PLC0415  (not needed for the first frame)
 
-    handles = (handle for handle, entry in fleet.agents.items() if entry.workspace_id in fleet.rows)
+    handles = (handle for handle, entry in fleet.registry_entries.items() if entry.workspace_id in fleet.rows)
     return {
         handle: read_peer_mail(home, handle, count_unread_mail(home, handle, locked=False))
         for handle in handles
@@ -282,7 +282,7 @@ def add_external_agents_to_startup_snapshot(
             sessions = [session for session in scanner.scan_sessions() if not session.row and not session.elsewhere]
         if not sessions:
             return None
-        links = handle_links.read_address_to_session_links(home, environ, fleet.agents)
+        links = handle_links.read_address_to_session_links(home, environ, fleet.registry_entries)
     except (SotError, OSError):
         return None
     matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
@@ -317,7 +317,9 @@ def fetch_terminals_from_daemon(
 
 def _has_local_terminals(environ: Mapping[str, str], fleet: Fleet) -> bool:
     """Return whether any registered agent runs in a terminal (row) whose socket exists on this machine."""
-    row_ids = (agent.workspace_id for agent in fleet.agents.values() if names.is_file_safe_handle(agent.workspace_id))
+    row_ids = (
+        agent.workspace_id for agent in fleet.registry_entries.values() if names.is_file_safe_handle(agent.workspace_id)
+    )
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
 
 

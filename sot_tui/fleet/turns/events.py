@@ -154,7 +154,10 @@ class TurnTracker:
             return
         if fleet.registry.missing and self._needs is None:
             self._needs = set()  # without a registry there are no needs, so the first one is new
-        if fleet.registry.status is not RegistryReadStatus.PRESENT or not fleet.mail.keys() >= fleet.agents.keys():
+        if (
+            fleet.registry.status is not RegistryReadStatus.PRESENT
+            or not fleet.mail.keys() >= fleet.registry_entries.keys()
+        ):
             return  # a need that comes back after a failed read is not new
         known = self._needs
         self._needs = set()
@@ -195,7 +198,7 @@ class TurnTracker:
             deadlines.append(agent.status_expires_at(now) if is_settled else now)
         self._rests_until = min(deadlines)
         events += self._find_ended_sessions(before, earlier)
-        self._left = {key for key in self._left if key in fleet.agents and key not in fleet.sessions}
+        self._left = {key for key in self._left if key in fleet.registry_entries and key not in fleet.sessions}
         self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}
         for limit in list(find_unreported_usage_limits(fleet, now, self._limits)):
             self._limits.add(limit.key)

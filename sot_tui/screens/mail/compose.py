@@ -306,7 +306,7 @@ class ComposeScreen(Dialog[None]):
             case _:
                 self._sync_recipient_field()
                 # Enter keeps an exact address, even if a longer one is suggested.
-                if self._draft.to not in self.window_state.fleet.agents:
+                if self._draft.to not in self.window_state.fleet.registry_entries:
                     self._suggestions.accept_selected_suggestion()
                 self.set_focus(self.get_cached_child("compose-text", TextBox))
         return True

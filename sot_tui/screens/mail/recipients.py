@@ -18,14 +18,14 @@ if TYPE_CHECKING:
 
 def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
     """Return the addresses to send a broadcast to: every agent or, on a retry, only those that it did not reach."""
-    return list(draft.recipients) or [handle for handle in fleet.agents if handle != fleet.operator]
+    return list(draft.recipients) or [handle for handle in fleet.registry_entries if handle != fleet.operator]
 
 
 def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]:
     """Return the online agents' addresses (handles) that contain the typed text, prefix matches first."""
     query = typed.lower()
-    matches = [handle for handle in fleet.agents if query in handle.lower() and handle != fleet.operator]
-    online = [handle for handle in matches if fleet.is_live(fleet.agents[handle], now)]
+    matches = [handle for handle in fleet.registry_entries if query in handle.lower() and handle != fleet.operator]
+    online = [handle for handle in matches if fleet.is_live(fleet.registry_entries[handle], now)]
     return sorted(online, key=lambda handle: (not handle.lower().startswith(query), handle.lower(), handle))
 
 
@@ -33,7 +33,7 @@ def explain_why_not_online(fleet: Fleet, to: str, now: float) -> str:
     """Return a warning about the address `to`, or "" if its agent is running and can get the message."""
     if to == fleet.operator:
         return "This is your own address"
-    if to not in fleet.agents:
+    if to not in fleet.registry_entries:
         return f"@{to} is not known here; other machines will be tried"
     if not _is_agent_live(fleet, to, now):
         return f"@{to} is offline and cannot get messages"
@@ -61,5 +61,5 @@ def list_offline_recipients(fleet: Fleet, recipients: list[str], now: float) -> 
 
 
 def _is_agent_live(fleet: Fleet, handle: str, now: float) -> bool:
-    agent = fleet.agents.get(handle)
+    agent = fleet.registry_entries.get(handle)
     return agent is not None and fleet.is_live(agent, now)

@@ -76,7 +76,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
             self._show_header()
 
     def _show_header(self) -> None:
-        agent = self.window_state.fleet.agents.get(self.handle)
+        agent = self.window_state.fleet.registry_entries.get(self.handle)
         result = self._last_result
         host = agent.host if agent is not None else ""
         if result is None:

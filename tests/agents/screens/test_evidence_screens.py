@@ -82,7 +82,7 @@ async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
         row("notes", "none", running="vim"),
     )
     async with open_fleet(
-        size, fleet(agents={}, mail={}, sessions=sessions, rows={one.id: one for one in rows}), "enter"
+        size, fleet(registry_entries={}, mail={}, sessions=sessions, rows={one.id: one for one in rows}), "enter"
     ) as pilot:
         assert_snapshot(pilot, svg, txt)
 

@@ -147,6 +147,8 @@ def test_question_of_an_asker_without_a_line_is_listed_even_after_it_is_read():
     )
     for unread, now, count in ((1, 2, 1), (0, 2, 1), (0, 100_000, 0)):
         fleet = Fleet(
-            operator="me", agents={"me": Agent("me")}, mail={"me": InboxSummary(unread=unread, questions=(asked,))}
+            operator="me",
+            registry_entries={"me": Agent("me")},
+            mail={"me": InboxSummary(unread=unread, questions=(asked,))},
         )
         assert [one["id"] for one in needs.list_items_needing_user(fleet, {}, now)].count(asked.id) == count

@@ -32,7 +32,7 @@ def asking(**changes):
     asked = ASKED._replace(**changes)
     report = StatusReport("blocked", "permission prompt", "session file", NOW - 9)
     session = Session("claude", "s", "/src/shop", "shop-4f", report, 4242, terminal="pts/3")
-    return fleet(agents={}, mail={}, sessions={"session:claude:s": session}, requests={asked.id: asked})
+    return fleet(registry_entries={}, mail={}, sessions={"session:claude:s": session}, requests={asked.id: asked})
 
 
 def shown_at(size):

@@ -72,7 +72,7 @@ async def test_marking_a_turn_seen_is_saved_and_leaves_others_unseen(core, monke
 async def test_marking_a_remote_turn_seen_is_answered_by_its_machine(core):
     offline = CommandOutcome.failure("laptop is offline")
     core.provide(RemoteScreenClient, SimpleNamespace(mark_turn_seen=returning(offline)))
-    core.update_fleet(agents=agents({"paper-laptop": entry(host="laptop", state="done", done=True)}))
+    core.update_fleet(registry_entries=agents({"paper-laptop": entry(host="laptop", state="done", done=True)}))
     assert await mark_seen(core, "paper-laptop") == offline
 
 

@@ -51,7 +51,7 @@ def test_session_is_at_rest_after_its_main_turn_ended_by_itself(agent, report, i
     ],
 )
 def test_typing_into_the_terminal_is_preferred_to_the_notice_channel_of_the_agent(handle, agent, door, way):
-    one = fleet_with_rows().agents[handle]
+    one = fleet_with_rows().registry_entries[handle]
     fleet = fleet_with_rows(
         sessions={f"row:{one.workspace_id}" if one.workspace_id else handle: Session(agent, "s", channel=door)}
     )

@@ -163,7 +163,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     host=TEXT,
     operator=TEXT,
     revision=COUNT,
-    agents=mapping(AGENT),
+    registry_entries=mapping(AGENT),
     mail=mapping(MAIL),
     registry=REGISTRY,
     lock=LOCK,
@@ -232,7 +232,7 @@ def has_no_nan(fleet):
 
 
 FLEET = st.lists(st.sampled_from(sorted(FIELDS)), max_size=10).flatmap(
-    lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("agents", *names)}).filter(has_no_nan)
+    lambda names: st.builds(Fleet, **{name: FIELDS[name] for name in ("registry_entries", *names)}).filter(has_no_nan)
 )
 """Some fields at a time: two fleets with every field drawn are more data than Hypothesis allows for one example."""
 
@@ -243,7 +243,7 @@ def crossed(was: Fleet, newer: Fleet) -> Fleet:
 
 def orders(fleet: Fleet) -> list[list[str]]:
     return [
-        list(fleet.agents),
+        list(fleet.registry_entries),
         list(fleet.mail),
         list(fleet.snoozes),
         list(fleet.rows),
@@ -269,36 +269,40 @@ def test_fleet_survives_a_round_trip_unchanged_and_in_the_same_order(first: Flee
 
 @given_few_or_many(FLEET, FLEET, few=10, many=300)
 def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second: Fleet) -> None:
-    first = first._replace(agents=MappingProxyType({**{key: Agent(key) for key in second.agents}, **first.agents}))
+    first = first._replace(
+        registry_entries=MappingProxyType(
+            {**{key: Agent(key) for key in second.registry_entries}, **first.registry_entries}
+        )
+    )
     delta = json.loads(json.dumps(fleet_deltas.compute_fleet_delta(first, second, by_field=True)))
     then = fleet_deltas.apply_fleet_delta(first, delta)
     assert (then, orders(then)) == (second, orders(second))
-    assert "put" not in delta.get("agents", {})
+    assert "put" not in delta.get("registry_entries", {})
 
 
 @given_few_or_many(FLEET, few=10, many=300)
 def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
-    agents = dict(fleet.agents) | {"one": Agent("one", summary="a")}
-    was = fleet._replace(agents=MappingProxyType(agents))
-    newer = was._replace(agents=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
+    agents = dict(fleet.registry_entries) | {"one": Agent("one", summary="a")}
+    was = fleet._replace(registry_entries=MappingProxyType(agents))
+    newer = was._replace(registry_entries=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
     said = fleet_deltas.compute_fleet_delta(was, newer)
-    assert list(said) == ["agents"]
-    assert list(said["agents"]) == ["put"]
-    assert list(said["agents"]["put"]) == ["one"]
+    assert list(said) == ["registry_entries"]
+    assert list(said["registry_entries"]) == ["put"]
+    assert list(said["registry_entries"]["put"]) == ["one"]
 
 
 @pytest.mark.parametrize(
     "said",
     [
         [],
-        {"agents": []},
-        {"agents": {"put": {"a": 3}}},
-        {"agents": {"put": []}},
-        {"agents": {"gone": "a"}},
-        {"agents": {"order": ["a"]}},
-        {"agents": {"else": 1}},
+        {"registry_entries": []},
+        {"registry_entries": {"put": {"a": 3}}},
+        {"registry_entries": {"put": []}},
+        {"registry_entries": {"gone": "a"}},
+        {"registry_entries": {"order": ["a"]}},
+        {"registry_entries": {"else": 1}},
         {"mail": {"put": {"a": {"trust": "certain"}}}},
-        {"agents": {"patch": {"unlisted": {"summary": "a"}}}},
+        {"registry_entries": {"patch": {"unlisted": {"summary": "a"}}}},
         {"patch": {"host": {}}},
         {"patch": {"registry": {"read_at": 1 << 60}}},
         {"role": "hosts"},

@@ -757,7 +757,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
             play.app = SotApp(engine)
             async with play.app.run_test(size=play.size) as pilot:
                 play.pilot = pilot
-                await play.until(lambda: play.world.operator in engine.fleet.agents, "the person has joined")
+                await play.until(lambda: play.world.operator in engine.fleet.registry_entries, "the person has joined")
                 play.proves = sys.platform == "linux" and mounts.comm_home_guarantees_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)

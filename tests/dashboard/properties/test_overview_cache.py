@@ -156,7 +156,7 @@ def test_views_and_states_that_the_roster_reuses_equal_newly_built_ones(random):
 def test_pin_passes_to_the_next_conversation_at_the_address_when_its_own_closes():
     earlier, later = (Session("claude", conversation, "/src/shop") for conversation in "ab")
     agents = {"web": Agent("web", "box")}
-    client = FakeClient(Fleet(host="box", agents=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
+    client = FakeClient(Fleet(host="box", registry_entries=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
     window = WindowState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}}))
     assert not window.agents_on_this_machine.entries["web"].mark.pinned
     client.fleet = client.fleet._replace(sessions={"web": later})
@@ -208,7 +208,7 @@ def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task
     git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", version="v1")
     git = git._replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
     agent = Agent("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
-    client = FakeClient(Fleet(host="box", agents={"api-box": agent}, git={"/src/api": git}))
+    client = FakeClient(Fleet(host="box", registry_entries={"api-box": agent}, git={"/src/api": git}))
     client.moment = NOW
     window = WindowState(client)
     (entry,) = window.agents_on_this_machine.entries.values()

@@ -82,7 +82,7 @@ def hostile_fleet() -> Fleet:
         entries[f"{at:02d}-plain"] = entry(at=8, state="working", summary=text, floor=text)
     entries["operator-box"] = entry(at=None)
     mail = {handle: InboxSummary(MailCountStatus.FAULT, error=HOSTILE[3]) for handle in entries}
-    return fleet(agents=agents(entries), mail=MappingProxyType(mail))
+    return fleet(registry_entries=agents(entries), mail=MappingProxyType(mail))
 
 
 def painted(pilot: Pilot[None]) -> list[str]:

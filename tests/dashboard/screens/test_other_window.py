@@ -35,7 +35,7 @@ async def other_window(path: Path) -> AsyncIterator[OpenDashboard]:
             app = SotApp(connection)
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = OpenDashboard(home, engine, app, pilot)
-                await opened.until(lambda: connection.fleet.operator in connection.fleet.agents, "the join")
+                await opened.until(lambda: connection.fleet.operator in connection.fleet.registry_entries, "the join")
                 yield opened
 
 

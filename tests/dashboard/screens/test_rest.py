@@ -41,8 +41,8 @@ def test_only_the_entry_of_the_changed_agent_is_rebuilt(worked_out):
     desk = WindowState(FakeClient(fleet()))
     assert len(desk.agents_on_this_machine.entries) == len(worked_out) > 1
     worked_out.clear()
-    changed = desk.fleet.agents["Notes-box"]._replace(summary="new")
-    desk.client.fleet = desk.fleet._replace(agents={**desk.fleet.agents, "Notes-box": changed})
+    changed = desk.fleet.registry_entries["Notes-box"]._replace(summary="new")
+    desk.client.fleet = desk.fleet._replace(registry_entries={**desk.fleet.registry_entries, "Notes-box": changed})
     assert desk.agents_on_this_machine.entries["Notes-box"].agent.entry == changed
     assert worked_out == ["Notes-box"]
 
@@ -60,7 +60,17 @@ def test_list_is_kept_if_only_fields_that_it_does_not_read_change():
 
 def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
     # test_overview_cache.py has these.
-    per_agent = {"agents", "mail", "links", "rows", "sessions", "requests", "snoozes", "queues", "pull_requests"}
+    per_agent = {
+        "registry_entries",
+        "mail",
+        "links",
+        "rows",
+        "sessions",
+        "requests",
+        "snoozes",
+        "queues",
+        "pull_requests",
+    }
     per_agent |= {"checks", "planned"}
     per_agent |= {"decisions", "started_tasks", "turns"}  # they reach an entry through its agent's view
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS - {"git"}:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 def of(**states: str) -> Fleet:
     """Return a fleet of these states, its mail counted."""
     there = agents({name: entry(state=state, summary=f"{name} says") for name, state in states.items()})
-    return fleet(agents=there, mail=MappingProxyType(dict.fromkeys(there, unread_summary(0))), operator="")
+    return fleet(registry_entries=there, mail=MappingProxyType(dict.fromkeys(there, unread_summary(0))), operator="")
 
 
 def names(found) -> list[str]:
@@ -54,7 +54,7 @@ def test_existing_needs_are_not_new_after_the_registry_was_briefly_unreadable() 
     whole = of(a="blocked")
     needs.update(whole, NOW)
     state = whole.registry._replace(status=RegistryReadStatus.UNREADABLE)
-    assert needs.update(whole._replace(registry=state, agents=MappingProxyType({})), NOW) == []
+    assert needs.update(whole._replace(registry=state, registry_entries=MappingProxyType({})), NOW) == []
     assert needs.update(whole, NOW) == []
 
 
@@ -62,7 +62,7 @@ def test_first_need_is_new_and_reported_once_if_there_was_no_registry_at_first()
     needs = TurnTracker(Fleet(), NOW, (), {Turn.NEEDS})
     there = of(a="blocked")
     absent = there.registry._replace(status=RegistryReadStatus.UNREADABLE, missing=True)
-    none = there._replace(registry=absent, agents=MappingProxyType({}), mail=MappingProxyType({}))
+    none = there._replace(registry=absent, registry_entries=MappingProxyType({}), mail=MappingProxyType({}))
     assert needs.update(none, NOW) == []
     assert names(needs.update(there, NOW)) == ["a"]
     assert needs.update(none, NOW) == []
@@ -85,7 +85,7 @@ def test_need_is_not_new_again_when_a_waiting_session_gains_an_address():
 
 def test_hostile_or_long_notification_text_is_made_inert_and_short() -> None:
     there = agents({"a": entry(state="blocked", summary="\x1b]0;x\x07" + "y" * 5000)})
-    shown = fleet(agents=there)
+    shown = fleet(registry_entries=there)
     words = alerts.format_notification(
         shown, AttentionItem(get_roster(shown).find("a"), AttentionReason.BLOCKED, None), NOW
     )

@@ -68,7 +68,7 @@ async def test_ending_skips_a_marked_agent_that_is_unreachable_or_alive_elsewher
     window = Window({"api": "o"}, atlas=atlas, nas=nas)
     window.state.machines["atlas"].outage = OUTAGE
     make_read_only(nas)
-    change(window.scene, agents={**window.scene.fleet.agents, **agents({"outside": entry()})})
+    change(window.scene, registry_entries={**window.scene.fleet.registry_entries, **agents({"outside": entry()})})
     assert await end(window, "api", "far", "locked", "outside", choice=2) == ["api"]
     assert not atlas.commands + nas.commands + sent(window, commands.RemoveStaleAddress)
 

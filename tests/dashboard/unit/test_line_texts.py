@@ -110,7 +110,7 @@ async def test_line_of_an_offline_machine_shows_the_age_of_its_state_and_its_clo
 
 async def test_line_of_a_long_silent_working_agent_is_shown_as_doubtful():
     window = Window({})
-    change(window.scene, agents=agents({"slow": entry(at=840, state="working", floor="user")}))
+    change(window.scene, registry_entries=agents({"slow": entry(at=840, state="working", floor="user")}))
     assert wording.format_agent_summary(window.scene.fleet, window.entry("slow"), NOW).startswith("Working?")
 
 
@@ -135,7 +135,7 @@ async def test_no_escape_in_a_title_project_branch_or_summary_is_drawn():
 async def test_pane_shows_a_question_that_is_not_in_the_terminal_and_draws_no_escape():
     window = Window({"api": "o", "docs": "x"})
     asking = entry(workspace_id="api", state="blocked", question=HOSTILE, summary=HOSTILE)
-    change(window.scene, agents={**window.scene.fleet.agents, **agents({"api-box": asking})})
+    change(window.scene, registry_entries={**window.scene.fleet.registry_entries, **agents({"api-box": asking})})
     change_row(window.scene, "api", title=HOSTILE, report=StatusReport())
     change_row(window.scene, "docs", error=HOSTILE)
     shown = window.scene.fleet

@@ -37,7 +37,11 @@ def press(window, key, at):
 def remove(window, name):
     fleet = window.scene.fleet
     rows = {key: row for key, row in fleet.rows.items() if key != name}
-    change(window.scene, rows=rows, agents={key: one for key, one in fleet.agents.items() if key != f"{name}-box"})
+    change(
+        window.scene,
+        rows=rows,
+        registry_entries={key: one for key, one in fleet.registry_entries.items() if key != f"{name}-box"},
+    )
     window.refresh()
 
 
@@ -174,8 +178,10 @@ async def test_next_agent_does_not_count_as_chosen_when_the_selected_one_disappe
 async def test_cursor_follows_an_agent_that_gets_a_new_id(window):
     rows = {**window.scene.fleet.rows}
     rows["api2"] = rows.pop("api")._replace(id="api2")
-    listed = window.scene.fleet.agents
-    change(window.scene, rows=rows, agents={**listed, "api-box": listed["api-box"]._replace(workspace_id="api2")})
+    listed = window.scene.fleet.registry_entries
+    change(
+        window.scene, rows=rows, registry_entries={**listed, "api-box": listed["api-box"]._replace(workspace_id="api2")}
+    )
     window.scene.put("new", "? make")
     window.selection.lines.set_entries(window.state.all_agents.entries)
     assert window.selection.selected_entry_key == window.entry("api2").identity
@@ -231,8 +237,11 @@ async def test_jump_does_not_enter_the_old_pane_of_an_ended_session(window):
 
 async def test_entry_stays_with_its_own_address_when_another_takes_over_its_terminal(window):
     shown = window.entry("api")
-    listed = window.scene.fleet.agents
+    listed = window.scene.fleet.registry_entries
     joined = listed["api-box"]._replace(handle="second")
-    change(window.scene, agents={**listed, "second": joined, "api-box": listed["api-box"]._replace(workspace_id="")})
+    change(
+        window.scene,
+        registry_entries={**listed, "second": joined, "api-box": listed["api-box"]._replace(workspace_id="")},
+    )
     change_row(window.scene, "api", handle="second")
     assert window.state.refresh_entry(shown).agent.address == "api-box"

@@ -30,7 +30,13 @@ TAX = "shop-wt-tax"
 )
 async def test_action_says_why_it_does_not_fit_the_selected_agent(selected, action, reason):
     scene = Scene({"api": "o"})
-    change(scene, agents={**scene.fleet.agents, **agents({"other": entry("nas", root="/src"), "a; reboot": entry()})})
+    change(
+        scene,
+        registry_entries={
+            **scene.fleet.registry_entries,
+            **agents({"other": entry("nas", root="/src"), "a; reboot": entry()}),
+        },
+    )
     window = Window(scene, selected, atlas=Scene({"far": "o"}))
     window.state.machines["atlas"].outage = OUTAGE
     explanation = window.availability.explain_why_action_unavailable(action)
@@ -55,8 +61,10 @@ async def test_action_says_why_it_does_not_fit_the_selected_agent(selected, acti
 async def test_action_that_does_not_apply_to_the_selected_agent_is_refused(selected, action, reason):
     window = Window({"api": "o", "docs": "-", "plain": "o", "limited": "o"})
     window.scene.make_peers("plain")
-    listed = {handle: agent for handle, agent in window.scene.fleet.agents.items() if handle != "plain-box"}
-    change(window.scene, agents=listed | agents({"outside": entry()}), mail={"operator-box": unread_summary(1)})
+    listed = {handle: agent for handle, agent in window.scene.fleet.registry_entries.items() if handle != "plain-box"}
+    change(
+        window.scene, registry_entries=listed | agents({"outside": entry()}), mail={"operator-box": unread_summary(1)}
+    )
     limit = StatusReport("error", "You've hit your 5-hour limit · resets 11pm (UTC)", REPORT, NOW - 2 * 86400)
     change_row(window.scene, "limited", report=limit)
     change_row(window.scene, "plain", handle="")

@@ -84,7 +84,9 @@ async def test_result_from_another_machine_names_that_machine(window):
 
 async def test_question_that_follows_an_answered_one_is_not_shown_as_answered(window):
     def block(question):
-        change(window.scene, agents=agents({"peer": entry(state="blocked", question=question, summary=question)}))
+        change(
+            window.scene, registry_entries=agents({"peer": entry(state="blocked", question=question, summary=question)})
+        )
         return window.entry("peer").agent
 
     window.state.record_user_answered_agent("web-box")

@@ -58,7 +58,7 @@ async def test_composed_message_goes_to_the_typed_address_and_is_kept_until_sent
 
     engine = Engine()
     others = agents({"old": entry(seen=9000), "a": entry(seen=9000)})
-    engine.show(engine.fleet._replace(agents={**engine.fleet.agents, **others}))
+    engine.show(engine.fleet._replace(registry_entries={**engine.fleet.registry_entries, **others}))
     monkeypatch.setattr(sanitized, "PASTE_LIMIT", 4)
     async with open_scene(engine, SIZE) as one:
         window = one.app.window_state
@@ -146,7 +146,7 @@ async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted()
         screen = one.app.screen
         screen.action_send()
         await cancel(0)
-        engine.show(engine.fleet._replace(agents={}))
+        engine.show(engine.fleet._replace(registry_entries={}))
         screen.action_send()
         await press(one)
         assert "nobody to write to" in one.widget_text("#compose-result")

@@ -232,5 +232,5 @@ async def test_message_is_not_shown_as_announced_if_the_last_notice_was_for_othe
 
     mail.deliver("api")
     mail.deliver("api")
-    engine.core.update_fleet(agents={"api": Agent("api", "box")}, sessions={"api": Session("claude", "one")})
+    engine.core.update_fleet(registry_entries={"api": Agent("api", "box")}, sessions={"api": Session("claude", "one")})
     assert (await told(1), await told(3)) == ([True, False], [False, False])

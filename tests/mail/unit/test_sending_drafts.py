@@ -225,7 +225,7 @@ async def test_prompt_follows_a_restarted_agent_and_a_message_stays_a_message(en
     assert recipients.get_prompt_draft(window, [window.find_agent_list_entry(A)]).text == ""
     assert recipients.find_destination(window, "a-box") is None
     engine.make_peers("b")
-    engine.show(engine.fleet._replace(agents={}))
+    engine.show(engine.fleet._replace(registry_entries={}))
     assert recipients.make_draft_for_agent(window.find_agent_list_entry(B), "slot", "").recipients == ()
 
 

@@ -31,7 +31,9 @@ async def preview(engine, **facts):
 
 
 async def test_preview_plans_no_local_folder_for_an_unknown_or_remote_agent(engine):
-    engine.core.update_fleet(agents={**engine.core.fleet.agents, **agents({"far": entry("atlas", root="/src/a")})})
+    engine.core.update_fleet(
+        registry_entries={**engine.core.fleet.registry_entries, **agents({"far": entry("atlas", root="/src/a")})}
+    )
     engine.answer(())
     await engine.run_command(PreviewMerges(("row:a", "far", "nobody")))
     assert [agent[2] for agent in engine.tasks[0]["agents"]] == ["/src/a", "", ""]

@@ -157,5 +157,5 @@ async def test_turn_after_the_first_result_counts_against_the_same_limit(engine,
 async def test_time_counts_while_a_task_works_on_after_asking_the_user(engine, limits, state, calls):
     question = PendingAgentRequest("q", "tax", MAIL, FINISHED, "question", "Which rate?", (), ())
     mail = {"me": InboxSummary(questions=(question,))}
-    engine.show(state=state, agents={"tax": ENTRY}, operator="me", mail=mail)
+    engine.show(state=state, registry_entries={"tax": ENTRY}, operator="me", mail=mail)
     assert await limits.poll(120) == calls

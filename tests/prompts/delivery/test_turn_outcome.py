@@ -12,7 +12,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import Agent, Fleet, State
 
 FAILED = Agent("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
-FLEET = Fleet(agents={FAILED.handle: FAILED})
+FLEET = Fleet(registry_entries={FAILED.handle: FAILED})
 
 
 class Route:
@@ -63,7 +63,7 @@ async def test_next_prompt_waits_for_the_outcome_even_if_the_route_is_ready_firs
 
     def report(state):
         entry = Agent("api", "box", state=state, status_at=stamp, last_seen=stamp)
-        queue.core.fleet = Fleet(host="box", agents={"api": entry})
+        queue.core.fleet = Fleet(host="box", registry_entries={"api": entry})
 
     report(State.WORKING)
     await queue.step_through(Route("plugin:1", busy=True), ready)

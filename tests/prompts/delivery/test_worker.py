@@ -166,7 +166,7 @@ async def test_older_failure_does_not_pause_the_queue_once_the_route_reports_a_n
 
 async def test_next_prompt_does_not_answer_a_question_that_a_hook_has_recorded(engine):
     entry = Agent("api", "box", "api", question="Which one?", last_seen=format_timestamp(EPOCH))
-    engine.core.update_fleet(agents={"api": entry})
+    engine.core.update_fleet(registry_entries={"api": entry})
     await engine.enqueue("next", acknowledged="")
     await sleep(1)
     assert (engine.route.sent, engine.queue.paused) == ([], route.QUESTION)

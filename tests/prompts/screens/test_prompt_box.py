@@ -80,7 +80,11 @@ async def test_new_agent_under_the_same_handle_does_not_get_the_old_ones_draft()
         scene = one.engine
         await press(one, "r", *"mine")
         rows = {"new": scene.fleet.rows["a"]._replace(id="new")}
-        scene.show(scene.fleet._replace(rows=rows, agents=agents({"a-box": entry(workspace_id="new", root="/src/a")})))
+        scene.show(
+            scene.fleet._replace(
+                rows=rows, registry_entries=agents({"a-box": entry(workspace_id="new", root="/src/a")})
+            )
+        )
         await press(one, "enter")
         assert "it is no longer in the list" in one.widget_text("#prompt-note")
         await press(one, "escape", "r")

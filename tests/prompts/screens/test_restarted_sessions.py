@@ -27,7 +27,7 @@ async def show(one, *sessions, joined=None):
     joined = joined or {}
     entries = {"operator-box": entry(at=None)} | {name: entry(state="idle", root="/src/notes") for name in joined}
     listed = {make_conversation_key(session): session for session in sessions} | joined
-    one.engine.show(one.engine.fleet._replace(agents=agents(entries), sessions=listed))
+    one.engine.show(one.engine.fleet._replace(registry_entries=agents(entries), sessions=listed))
     await one.until(lambda: set(one.lines.line_keys) == set(listed))
 
 

@@ -168,7 +168,7 @@ def fleet(**changes: object) -> Fleet:
         host="box",
         operator="operator-box",
         revision=1,
-        agents=agents(ENTRIES),
+        registry_entries=agents(ENTRIES),
         mail=MappingProxyType(
             dict.fromkeys(ENTRIES, unread_summary(0))
             | {

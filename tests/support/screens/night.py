@@ -69,9 +69,9 @@ class Night(Scene):
         if before:
             fleet = self.fleet
             handle = f"{name}-box"
-            agents = {**fleet.agents, handle: fleet.agents[handle]._replace(root=before.root)}
+            agents = {**fleet.registry_entries, handle: fleet.registry_entries[handle]._replace(root=before.root)}
             rows = {**fleet.rows, name: fleet.rows[name]._replace(root=before.root, task=before.task)}
-            self.show(fleet._replace(agents=agents, rows=rows))
+            self.show(fleet._replace(registry_entries=agents, rows=rows))
 
     def _add_planned_task(self, number, project, name, text, note, parent):
         root = f"/src/{project}"
@@ -104,7 +104,10 @@ class Night(Scene):
         check = check._replace(state=CheckState.FAILED, summary=FAILURE) if activity[0] == "!" else check
         self.show(
             fleet._replace(
-                agents={**fleet.agents, handle: fleet.agents[handle]._replace(root=folder)},
+                registry_entries={
+                    **fleet.registry_entries,
+                    handle: fleet.registry_entries[handle]._replace(root=folder),
+                },
                 rows={**fleet.rows, row: fleet.rows[row]._replace(root=folder, task=text)},
                 sessions={**fleet.sessions, f"row:{row}": session},
                 git={**fleet.git, folder: git},

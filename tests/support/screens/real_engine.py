@@ -183,8 +183,10 @@ async def joined_dashboard(
 ) -> AsyncIterator[OpenDashboard]:
     """Open a dashboard, and wait until the user is registered and every inbox has been counted."""
     async with dashboard(path, size, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git) as opened:
-        await opened.until(lambda: opened.fleet.operator in opened.fleet.agents and opened.fleet.operator, "the join")
-        await opened.until(lambda: set(opened.fleet.mail) == set(opened.fleet.agents), "the counts")
+        await opened.until(
+            lambda: opened.fleet.operator in opened.fleet.registry_entries and opened.fleet.operator, "the join"
+        )
+        await opened.until(lambda: set(opened.fleet.mail) == set(opened.fleet.registry_entries), "the counts")
         yield opened
 
 

@@ -69,7 +69,7 @@ class Scene(FakeClient):
 
     def __init__(self, activities):
         super().__init__(
-            fleet(agents=agents({"operator-box": entry(at=None)}), mail={"operator-box": unread_summary(0)})
+            fleet(registry_entries=agents({"operator-box": entry(at=None)}), mail={"operator-box": unread_summary(0)})
         )
         self.opened = []
         self.answers[SendPrompt] = SendPromptResult(succeeded=True, delivered=True)
@@ -100,9 +100,9 @@ class Scene(FakeClient):
             row = row._replace(phase="ended_no_respawn", ended=reason, crashed=code == "x", since=NOW - age)
             self.viewers[name] = TerminalUnavailable(reason, viewer.terminal.snapshot(0.0), NOW - age)
         previous = self.fleet
-        listed = {**previous.agents, **agents({handle: fields})}
+        listed = {**previous.registry_entries, **agents({handle: fields})}
         mail = {**previous.mail, handle: unread_summary(0)}
-        self.show(previous._replace(agents=listed, mail=mail, rows={**previous.rows, name: row}))
+        self.show(previous._replace(registry_entries=listed, mail=mail, rows={**previous.rows, name: row}))
 
     def make_peers(self, *names):
         """Turn agents into plain programs that only have an inbox."""

@@ -156,7 +156,10 @@ def test_mac_needs_a_daemon_while_a_joined_agent_is_live(monkeypatch, platform, 
     monkeypatch.setattr(sys, "platform", platform)
     now = time.time()
     agents = {agent.handle: agent._replace(last_seen=format_timestamp(now - age))}
-    assert hand_over.is_daemon_needed_after_exit(Fleet(host="box", operator="you", agents=agents), now) is is_needed
+    assert (
+        hand_over.is_daemon_needed_after_exit(Fleet(host="box", operator="you", registry_entries=agents), now)
+        is is_needed
+    )
 
 
 async def test_ctrl_g_opens_and_closes_help_in_a_form():

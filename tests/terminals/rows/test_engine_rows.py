@@ -70,7 +70,7 @@ async def test_no_row_is_stamped_while_a_recover_dialog_is_open(
     project = comm_home.parent / "api"
     project.mkdir()
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.registry_entries)
         assert engine.rows is not None
         await engine.run_command(PauseRegistryWrites(paused=True))
         agents = {"api-box": {"host": "box", "last_seen": "2020-01-01T00:00:00Z"}}

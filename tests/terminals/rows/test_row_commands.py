@@ -61,7 +61,7 @@ def ended_rows(start_row_manager: RowManagerFactory, monkeypatch: pytest.MonkeyP
 @asynccontextmanager
 async def engine_on(comm_home: Path) -> AsyncIterator[Engine]:
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.registry_entries)
         yield engine
 
 

@@ -51,7 +51,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
     project.mkdir()
     os.mkfifo(project / "orders")
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.agents)
+        await eventually(lambda: engine.rows is not None and engine.fleet.operator in engine.fleet.registry_entries)
         assert engine.rows is not None
         row = await engine.rows.create_terminal(
             NewTerminalSpec("api", str(project), agent="claude", agent_name="api-box")
@@ -61,7 +61,9 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
         book = json.loads(path.read_text())
         book["agents"]["api-box"] = {"host": "box", "workspace_id": row.id, "last_seen": format_timestamp(time.time())}
         path.write_text(json.dumps(book))
-        await eventually(lambda: "api-box" in engine.fleet.agents and engine.fleet.rows[row.id].phase == "ready")
+        await eventually(
+            lambda: "api-box" in engine.fleet.registry_entries and engine.fleet.rows[row.id].phase == "ready"
+        )
 
         sent = await engine.run_command(SendMessage("api-box", "hello"))
         assert sent.succeeded, sent.message

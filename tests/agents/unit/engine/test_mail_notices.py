@@ -125,5 +125,5 @@ async def test_notice_is_not_sent_if_the_service_stops_meanwhile(scene):
 async def test_notice_is_not_sent_to_an_address_that_has_just_left(scene):
     notices = Notices(scene)
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(notices.service.run(lambda: notices.core.update_fleet(agents={})), 3)
+        await asyncio.wait_for(notices.service.run(lambda: notices.core.update_fleet(registry_entries={})), 3)
     assert notices.calls == []

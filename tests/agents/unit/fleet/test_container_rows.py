@@ -40,7 +40,7 @@ def test_session_in_a_container_is_listed_on_one_line(comm_home, row, session, w
     environ = {"HOME": str(comm_home.parent)}
     conversations.store_conversation_id(home, paths.row_folder(environ, row.id), "claude", "started")
     agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
-    fleet = Fleet(host="box", agents=agents, rows={row.id: row})
+    fleet = Fleet(host="box", registry_entries=agents, rows={row.id: row})
     lines = session_matching.match_sessions_to_agents(
         fleet, [session], handle_links.read_address_to_session_links(home, environ, agents), NOW
     )

@@ -188,7 +188,9 @@ HERE = Session("claude", "s", pid=7)
 def test_engine_pushes_a_need_that_no_hook_has_pushed(agent, session, reported, ended_ago, pushed):
     entry = facts(host="box", workspace_id="r", done=True, status_at=format_timestamp(NOW - ended_ago))
     row = RowSnapshot("r", "r", "r", "/", agent, "ready", report=reported)
-    fleet = Fleet(host="box", agents={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {})
+    fleet = Fleet(
+        host="box", registry_entries={"h": entry}, rows={"r": row}, sessions={"row:r": session} if session else {}
+    )
     assert len(list(unhooked_needs.build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == pushed
 
 

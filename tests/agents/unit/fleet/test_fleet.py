@@ -60,7 +60,7 @@ def fleet_of(entries: dict[str, object], mail: dict[str, int] | None = None, **c
         handle: InboxSummary(MailCountStatus.COUNTED, number, format_timestamp(NOW - 60) if number else "")
         for handle, number in (mail or {}).items()
     }
-    plain = Fleet(host="box", operator="me", agents=MappingProxyType(agents), mail=MappingProxyType(counted))
+    plain = Fleet(host="box", operator="me", registry_entries=MappingProxyType(agents), mail=MappingProxyType(counted))
     return plain._replace(**changes)  # type: ignore[arg-type]  # a test names fields
 
 

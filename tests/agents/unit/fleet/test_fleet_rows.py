@@ -42,7 +42,7 @@ def entry(seen: float = 8, host: str = "box", **said: object) -> dict[str, objec
 def fleet_of(*rows: RowSnapshot, **entries: dict[str, object]) -> Fleet:
     agents = {handle.replace("_", "-"): parse_agent(handle.replace("_", "-"), said) for handle, said in entries.items()}
     seen = MappingProxyType({row.id: row for row in rows})
-    return Fleet(host="box", operator="me", agents=MappingProxyType(agents), rows=seen)
+    return Fleet(host="box", operator="me", registry_entries=MappingProxyType(agents), rows=seen)
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ def fleet_of(*parts, host="box", joined=None):
     sessions = {make_conversation_key(part): part for part in parts if isinstance(part, Session)}
     return Fleet(
         host=host,
-        agents={part.handle: part for part in parts if isinstance(part, Agent)},
+        registry_entries={part.handle: part for part in parts if isinstance(part, Agent)},
         rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
         sessions=sessions | (joined or {}),
     )
@@ -90,7 +90,7 @@ def test_name_that_could_mean_two_agents_or_an_unstarted_task_is_refused():
 
 @pytest.mark.guard
 def test_name_that_is_an_address_means_that_agent():
-    shown = fleet(agents=agents({"api": entry(root="/a/api"), "api-box": entry(root="/b/api")}))
+    shown = fleet(registry_entries=agents({"api": entry(root="/a/api"), "api-box": entry(root="/b/api")}))
     assert labels.display_name(shown, resolve_agent(shown, UserMarks(), "api")) == "api"
 
 

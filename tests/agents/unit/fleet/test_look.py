@@ -94,7 +94,7 @@ def test_fleet_names_every_agent_and_counts_mail_for_those_that_can_have_an_inbo
     Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": {"a": {}, "b": {}, "../x": {}}}))
     Path(home.inbox_path("a")).write_bytes(frames.encode_frame("b", "a", "beta", "hello", TS) * 2)
     found = seen(home)
-    assert list(found.agents) == ["../x", "a", "b"]
+    assert list(found.registry_entries) == ["../x", "a", "b"]
     assert {handle: mail.unread for handle, mail in found.mail.items()} == {"a": 2, "b": 0}
 
 
@@ -124,7 +124,7 @@ def test_startup_list_has_the_sessions_and_snoozes_if_no_engine_runs(home, monke
     Path(home.registry_path).write_text(json.dumps({"protocol_version": 1, "agents": entries}))
     assert not snoozes.write_snoozes(home, os.environ, {"a": AgentStateWhenSnoozed("blocked", "", 0, "")})
     found = from_registry.build_startup_agent_snapshot(home, os.environ, settings)
-    assert (list(found.agents), list(found.snoozes), found.host, found.operator) == (["a"], ["a"], "box", "")
+    assert (list(found.registry_entries), list(found.snoozes), found.host, found.operator) == (["a"], ["a"], "box", "")
 
     path = Path(endpoints.local_socket_path(home, os.environ))
     path.parent.mkdir(parents=True)

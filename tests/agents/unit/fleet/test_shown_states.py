@@ -173,7 +173,7 @@ def test_high_usage_is_highlighted():
 
 def test_json_gives_no_address_or_review_to_an_agent_that_has_none():
     listed = agents({"far": entry(host="laptop", root="/src/api")})
-    shown = Scene({"api": "? make"}).fleet._replace(agents=listed)
+    shown = Scene({"api": "? make"}).fleet._replace(registry_entries=listed)
     far = get_roster(shown).find("far")
     shown = shown._replace(reviews={far.work_folder: AgentReview("1", "done")})
     assert as_json.serialize_agent(shown, far, NOW)["review"] is None

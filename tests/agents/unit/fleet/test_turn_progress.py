@@ -59,7 +59,7 @@ def test_wait_ends_when_nobody_is_there_but_not_at_an_error_that_will_be_retried
         agent = get_roster(shown).find(key)
         return check_whether_turn_has_ended(shown, agent, NOW, turn_is_due=False, awaits_reply=False).outcome
 
-    assert wait(fleet(agents=agents({"operator-box": entry(seen=90_000)})), "operator-box") == "ended"
+    assert wait(fleet(registry_entries=agents({"operator-box": entry(seen=90_000)})), "operator-box") == "ended"
     shown = Scene({"api": "o"}).fleet
     shown = shown._replace(rows={"api": shown.rows["api"]._replace(report=StatusReport(ERROR, "Busy", REPORT, NOW))})
     retrying = shown._replace(queues={"row:api": PromptQueue(continuation=Continuation(NOW + 60))})

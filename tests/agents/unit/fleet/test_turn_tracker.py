@@ -33,7 +33,7 @@ def outside(state, since, key="session:claude:s"):
 
 def joined(fleet, since=0, **fields):
     stamp = format_timestamp(NOW + since)
-    return fleet._replace(agents={"api": Agent("api", "box", last_seen=stamp, status_at=stamp, **fields)})
+    return fleet._replace(registry_entries={"api": Agent("api", "box", last_seen=stamp, status_at=stamp, **fields)})
 
 
 WORKING = (1, in_terminals("working", 1), "started working")

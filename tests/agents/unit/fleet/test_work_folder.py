@@ -27,7 +27,7 @@ def test_work_folder_follows_a_conversation_in_another_project(conversation_fold
     session = Session("codex", "thread", conversation_folder, channel=BY_SERVER)
     fleet = Fleet(
         host="box",
-        agents={AGENT.handle: AGENT},
+        registry_entries={AGENT.handle: AGENT},
         rows={ROW.id: ROW},
         sessions={make_terminal_agent_id(ROW.id): session},
     )

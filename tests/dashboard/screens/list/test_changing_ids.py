@@ -27,11 +27,11 @@ async def test_selection_stays_on_the_address_when_its_agent_loses_its_terminal(
 async def test_selection_stays_on_the_first_address_when_a_second_joins_in_its_terminal():
     async with open_scene(IDLE) as one:
         one.nav.select("row:m")
-        before = one.fleet.agents
+        before = one.fleet.registry_entries
         guest = agents({"guest": entry(state="idle", workspace_id="m", root="/src/m")})
-        await show(one, {"row:a", "row:m", "m-box", "row:z"}, agents={**guest, **before})
+        await show(one, {"row:a", "row:m", "m-box", "row:z"}, registry_entries={**guest, **before})
         assert selected(one) == ("m-box", "m-box")
-        await show(one, {"row:a", "row:m", "row:z"}, agents=before)
+        await show(one, {"row:a", "row:m", "row:z"}, registry_entries=before)
         assert selected(one) == ("row:m", "m-box")
 
 

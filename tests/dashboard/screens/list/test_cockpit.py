@@ -185,7 +185,7 @@ async def test_cleared_work_stays_until_the_cursor_leaves_and_backspace_brings_i
         await press(one, "backspace")
         assert one.lines.line_keys[0] == one.lines.selected_key == "row:z"
         assert "1 finished" in one.widget_text("#top")
-        assert not one.fleet.agents["z-box"].done
+        assert not one.fleet.registry_entries["z-box"].done
         await press(one, "d")
         assert "Nobody needs you" in one.widget_text("#top")
         assert len(one.engine.commands_of_type(MarkTurnSeen)) == 1
@@ -281,8 +281,8 @@ async def test_projects_with_the_same_name_are_told_apart_and_each_has_its_termi
     roots = ("/client-a/web", "/client-b/web", "/x/src/web", "/y/src/web")
     was = scene.fleet
     rows = {key: was.rows[key]._replace(label="web", root=root) for key, root in zip(was.rows, roots, strict=True)}
-    agents = {row.handle: was.agents[row.handle]._replace(root=row.root) for row in rows.values() if joined}
-    scene.show(was._replace(rows=rows, agents=agents))
+    agents = {row.handle: was.registry_entries[row.handle]._replace(root=row.root) for row in rows.values() if joined}
+    scene.show(was._replace(rows=rows, registry_entries=agents))
     async with open_scene(scene) as one:
         for key, name in zip(rows, ("client-a/web", "client-b/web", "/x/src/web", "/y/src/web"), strict=True):
             assert f" {name} " in one.line_of(one.lines.selected_key)

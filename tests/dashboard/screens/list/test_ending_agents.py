@@ -64,7 +64,11 @@ async def test_confirmation_says_how_to_remove_a_worktree_that_we_created():
 )
 async def test_marked_agents_are_ended_after_one_confirmation_that_lists_them(keys, commands):
     scene = Scene({"api": "o", "shop": "* Testing", "over": "-", "docs": "o"})
-    scene.show(scene.fleet._replace(agents={**scene.fleet.agents, **agents({"outside-box": entry(state="idle")})}))
+    scene.show(
+        scene.fleet._replace(
+            registry_entries={**scene.fleet.registry_entries, **agents({"outside-box": entry(state="idle")})}
+        )
+    )
     async with open_scene(scene) as one:
         await mark_and_press_x(one, "api", "shop", "over", "outside")
         assert one.widget_text("#confirm-question") == "End 3 marked agents?"

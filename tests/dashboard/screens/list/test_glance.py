@@ -112,7 +112,9 @@ async def test_line_says_that_a_working_agent_has_been_silent() -> None:
 @pytest.mark.slow
 async def test_first_need_is_selected_if_the_first_sessions_appear_after_the_user() -> None:
     alone = {"operator-box": ENTRIES["operator-box"]}
-    client = FakeClient(fleet(agents=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)})))
+    client = FakeClient(
+        fleet(registry_entries=agents(alone), mail=MappingProxyType({"operator-box": unread_summary(0)}))
+    )
     app = SotApp(client)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
@@ -186,6 +188,6 @@ async def test_answer_to_a_blocked_agent_quotes_the_question_and_shows_it_as_ans
         await pilot.pause()
         assert "Answered · Allow Bash?" in line_of(pilot, "MyRepo-box")
         changed = {**ENTRIES, "MyRepo-box": entry(at=3, state="blocked", summary="And now?", dialog="And now?")}
-        client.show(client.fleet._replace(agents=agents(changed)))
+        client.show(client.fleet._replace(registry_entries=agents(changed)))
         await pilot.pause()
         assert "Answered" not in line_of(pilot, "MyRepo-box")

@@ -38,7 +38,7 @@ async def lay_out(pilot: Pilot[None], client: FakeClient, **changes: object) -> 
 async def test_click_clears_nothing_if_another_line_has_moved_under_the_pointer(
     how: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client = FakeClient(fleet(agents=agents(ENTRIES | DONE)))
+    client = FakeClient(fleet(registry_entries=agents(ENTRIES | DONE)))
     app = SotApp(client)
     async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
@@ -49,7 +49,7 @@ async def test_click_clears_nothing_if_another_line_has_moved_under_the_pointer(
             await lay_out(pilot, client, lock=WEDGED)
         else:
             older = {"C-box": entry(at=9000, state="blocked", summary="?", dialog="?")}
-            await lay_out(pilot, client, agents=agents(ENTRIES | DONE | older))
+            await lay_out(pilot, client, registry_entries=agents(ENTRIES | DONE | older))
         before = lines.selected_key
         await pilot.click(offset=(10, aimed))
         assert client.commands_of_type(MarkTurnSeen) == []
@@ -62,14 +62,14 @@ async def test_click_clears_nothing_if_another_line_has_moved_under_the_pointer(
 
 
 async def test_click_counts_if_only_other_lines_have_moved(monkeypatch: pytest.MonkeyPatch) -> None:
-    client = FakeClient(fleet(agents=agents(ENTRIES | DONE)))
+    client = FakeClient(fleet(registry_entries=agents(ENTRIES | DONE)))
     app = SotApp(client)
     async with app.run_test(size=(200, 40)) as pilot:
         await pilot.pause()
         lines = app.screen.query_one("#fleet", LineList)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)
         young = {"Z-box": entry(at=5, state="idle")}
-        await lay_out(pilot, client, agents=agents(ENTRIES | DONE | young))
+        await lay_out(pilot, client, registry_entries=agents(ENTRIES | DONE | young))
         await pilot.click(offset=(10, lines.region.y + lines.get_visible_row_of_line_key("B-box")))
         assert client.commands_of_type(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 

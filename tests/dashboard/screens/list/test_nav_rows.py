@@ -124,14 +124,14 @@ async def test_terminal_continues_after_its_dialog_is_answered_from_the_list(com
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         row = await started(opened, comm_home, ("/bin/sh", "-c", ASKING))
-        await opened.until(lambda: "Api-box" in opened.fleet.agents, "the join")
+        await opened.until(lambda: "Api-box" in opened.fleet.registry_entries, "the join")
         opened.nav.select("Api-box")
         await opened.until(lambda: "1 2 answer" in opened.widget_text("#keys"), "the dialog")
         assert "rm -r build" in opened.screen_text()
         await (opened.pilot.press("2") if way == "keys" else click_words(opened, "2 answer"))
         said = "Answered “No” in sh in Api: Allow Bash?"
         await opened.until(lambda: opened.widget_text("#message") == said, "the answer")
-        await opened.until(lambda: opened.fleet.agents["Api-box"].state is not State.BLOCKED, "it goes on")
+        await opened.until(lambda: opened.fleet.registry_entries["Api-box"].state is not State.BLOCKED, "it goes on")
         await opened.until(lambda: "rm -r build" not in opened.nav.pane.view.visible_text)
         assert opened.engine.rows is not None
         shown = await opened.engine.rows.screens.read_screen(row)

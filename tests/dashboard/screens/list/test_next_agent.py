@@ -141,8 +141,10 @@ async def test_digit_does_not_answer_the_neighbour_of_an_agent_that_just_left_th
     async with open_scene({"ask1": "? make", "ask2": "? make", "ask3": "? make"}) as opened:
         await press(opened, "j")
         fleet = opened.engine.fleet
-        agents = {handle: agent for handle, agent in fleet.agents.items() if handle != "ask2-box"}
-        opened.engine.show(fleet._replace(agents=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")}))
+        agents = {handle: agent for handle, agent in fleet.registry_entries.items() if handle != "ask2-box"}
+        opened.engine.show(
+            fleet._replace(registry_entries=agents, rows={key: fleet.rows[key] for key in ("ask1", "ask3")})
+        )
         await opened.until(lambda: opened.nav.selection.selected_entry_key == "row:ask3")
         await press(opened)
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)

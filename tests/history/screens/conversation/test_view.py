@@ -47,12 +47,12 @@ def session(log, state="idle", name="s", **more):
 
 
 def outside(*sessions, **more):
-    return fleet(agents={}, mail={}, sessions={make_conversation_key(one): one for one in sessions}, **more)
+    return fleet(registry_entries={}, mail={}, sessions={make_conversation_key(one): one for one in sessions}, **more)
 
 
 def ours(log, state="idle"):
     sessions = {make_terminal_agent_id(ROW.id): session(log, state, row=ROW.id)}
-    return fleet(agents={}, mail={}, rows={ROW.id: ROW}, sessions=sessions)
+    return fleet(registry_entries={}, mail={}, rows={ROW.id: ROW}, sessions=sessions)
 
 
 class Dashboard(OpenDashboard):

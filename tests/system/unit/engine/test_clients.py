@@ -100,8 +100,8 @@ async def client_of(kind: str, home: CommHome, pool: GrowingThreadPool) -> Async
     async with engine_at(home) as engine:
         client = engine if kind == "local" else await served(home, engine, pool)
         await eventually(engine.serving.is_set, "the socket")
-        await eventually(lambda: client.fleet.operator in client.fleet.agents, "the join")
-        await eventually(lambda: set(client.fleet.mail) == set(client.fleet.agents), "the counts")
+        await eventually(lambda: client.fleet.operator in client.fleet.registry_entries, "the join")
+        await eventually(lambda: set(client.fleet.mail) == set(client.fleet.registry_entries), "the counts")
         try:
             yield At(home, engine, client)
         finally:
@@ -125,7 +125,7 @@ async def test_client_is_notified_of_changes_and_its_fleet_equals_the_engines(
         unheard = at.client.subscribe_to_changes(lambda: told.append(at.client.fleet.revision))
         assert at.client.fleet.registry.status is RegistryReadStatus.PRESENT
         put_entries(comm_home, bob=DONE, anna=None)
-        await eventually(lambda: "bob" in at.client.fleet.agents, "the newcomer")
+        await eventually(lambda: "bob" in at.client.fleet.registry_entries, "the newcomer")
         await eventually(
             lambda: (
                 fleet_events._strip_fields_changing_every_poll(at.client.fleet)
@@ -133,13 +133,13 @@ async def test_client_is_notified_of_changes_and_its_fleet_equals_the_engines(
             ),
             "the very same",
         )
-        assert list(at.client.fleet.agents) == list(at.engine.fleet.agents)
-        assert "anna" not in at.client.fleet.agents
+        assert list(at.client.fleet.registry_entries) == list(at.engine.fleet.registry_entries)
+        assert "anna" not in at.client.fleet.registry_entries
         assert told == sorted(told) != []
         unheard()
         count = len(told)
         put_entries(comm_home, carl=DONE)
-        await eventually(lambda: "carl" in at.client.fleet.agents, "another one")
+        await eventually(lambda: "carl" in at.client.fleet.registry_entries, "another one")
         assert len(told) == count
 
 
@@ -275,7 +275,7 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
         client = await served(home, engine, pool)
         assert client.fleet.role is EngineRole.HOST
     await eventually(client.lost.is_set, "it is told")
-    assert (client.fleet.role, "anna" in client.fleet.agents) == (EngineRole.VIEWER, True)
+    assert (client.fleet.role, "anna" in client.fleet.registry_entries) == (EngineRole.VIEWER, True)
     assert client.fleet.read_only_reason == "the engine is gone; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
     assert refused == CommandOutcome(succeeded=False, message="FAILED -> @anna: the engine is gone; nothing was sent")
@@ -291,7 +291,7 @@ async def test_operator_is_present_while_a_window_of_another_process_is_open(
     home = put_entries(comm_home)
     async with engine_at(home, window=False) as engine:
         client = await served(home, engine, pool)
-        await eventually(lambda: client.fleet.operator in client.fleet.agents, "the join")
+        await eventually(lambda: client.fleet.operator in client.fleet.registry_entries, "the join")
         assert engine.windows == 1
         other = await served(home, engine, pool)
         assert engine.windows == 2
@@ -313,7 +313,7 @@ async def test_fleet_of_many_frames_is_fetched_only_if_it_cannot_be_pushed(comm_
         monkeypatch.setattr(window_ops, "start_pushing_fleet_changes", refuse)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         put_entries(comm_home, bob=DONE)
-        await eventually(lambda: "bob" in at.client.fleet.agents, "the newcomer")
+        await eventually(lambda: "bob" in at.client.fleet.registry_entries, "the newcomer")
 
 
 async def test_window_reports_a_malformed_first_fleet(comm_home, pool, monkeypatch):

@@ -45,7 +45,7 @@ async def watching(comm_home, *, remote=False):
             stack.callback(pool.close)
             window = await served(home, engine, pool)
             stack.push_async_callback(window.close)
-        await eventually(lambda: window.fleet.operator in window.fleet.agents and engine.rows, "the join")
+        await eventually(lambda: window.fleet.operator in window.fleet.registry_entries and engine.rows, "the join")
         await engine.core.run_in_thread("registry", lambda: dead.rename(home.registry_lock_path))
         await eventually(lambda: window.fleet.lock.dead, "the dead lock")
         passes = []

@@ -23,7 +23,7 @@ async def test_recreated_home_gets_the_record_again(comm_home: Path) -> None:
     record = comm_home / "inbox-lock-manager"
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": "box"}, tick_s=0.05) as engine:
         await eventually(record.exists, "the record at the start")
-        await eventually(lambda: engine.fleet.operator in engine.fleet.agents, "the operator's join")
+        await eventually(lambda: engine.fleet.operator in engine.fleet.registry_entries, "the operator's join")
         shutil.rmtree(comm_home)
         await eventually(lambda: engine.fleet.registry.missing, "a look at the missing home")
         assert not comm_home.exists(), "a home that a person removed is not put back"
@@ -46,7 +46,7 @@ async def test_home_that_was_seen_half_deleted_is_not_put_back(comm_home, monkey
         return fingerprint
 
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": "box"}, tick_s=0.05) as engine:
-        await eventually(lambda: engine.fleet.operator in engine.fleet.agents, "the operator's join")
+        await eventually(lambda: engine.fleet.operator in engine.fleet.registry_entries, "the operator's join")
         monkeypatch.setattr(MailFolderInitializer, "_read_mail_folder_fingerprint", read_during_deletion)
         await eventually(lambda: len(readings) > 3, "further looks at the home")
         assert not comm_home.exists()

@@ -52,7 +52,7 @@ async def test_user_is_joined_once_if_a_scan_read_the_registry_just_before_the_j
     async def finish_late_and_scan_again(engine):
         await asyncio.sleep(0.2)
         await finish_scan(engine)
-        scans.append(engine.core.fleet.operator in engine.core.fleet.agents)
+        scans.append(engine.core.fleet.operator in engine.core.fleet.registry_entries)
         engine.core.rescan_requested.set()
 
     monkeypatch.setattr(Engine, "_check_settings_and_user_address", finish_late_and_scan_again)
@@ -67,7 +67,7 @@ async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home:
     home = put_entries(comm_home, anna=DONE)
     async with connect(home) as first, connect(home) as second:
         assert (first.fleet.role, second.fleet.role) == (EngineRole.HOST, EngineRole.HOST)
-        await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
+        await eventually(lambda: second.fleet.operator in second.fleet.registry_entries, "the join")
         assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
         assert "done" not in entry(home, "anna")
         await eventually(
@@ -82,7 +82,7 @@ async def test_first_connection_hosts_and_the_second_is_a_full_client(comm_home:
         told: list[None] = []
         second.subscribe_to_changes(lambda: told.append(None))()
         put_entries(comm_home, bob=DONE)
-        await eventually(lambda: "bob" in second.fleet.agents, "it is live")
+        await eventually(lambda: "bob" in second.fleet.registry_entries, "it is live")
         assert (await second.run_command(SnoozeWaitingAgent("bob"))).succeeded
         await eventually(lambda: "bob" in first.fleet.snoozes, "one engine")
         assert not told
@@ -121,20 +121,20 @@ async def test_command_sent_before_the_start_waits_for_the_engine(comm_home: Pat
 async def test_engine_keeps_working_and_notifies_once_while_the_ui_loop_is_blocked(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=DONE)
     async with connect(home) as connection:
-        await eventually(lambda: "anna" in connection.fleet.agents, "the list")
+        await eventually(lambda: "anna" in connection.fleet.registry_entries, "the list")
         shown = connection.fleet
         notified = []
         connection.subscribe_to_changes(lambda: notified.append(connection.fleet))
         deadline = time.monotonic() + DEADLINE_SECS
         for name in ("bob", "cleo", "dan"):
             put_entries(comm_home, **{name: DONE})
-            while name not in connection._transport.fleet.agents:
+            while name not in connection._transport.fleet.registry_entries:
                 assert time.monotonic() < deadline
                 time.sleep(0.01)  # noqa: ASYNC251  (this is the blocked UI loop)
         assert connection.fleet is shown, "a handler sees one fleet from its start to its end"
         await asyncio.sleep(0)
         await asyncio.sleep(0)
-        assert "dan" in notified[0].agents
+        assert "dan" in notified[0].registry_entries
         assert len(notified) <= 2
 
 
@@ -146,7 +146,7 @@ async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_comma
     async with AsyncExitStack() as stack:
         first = await stack.enter_async_context(connect(home))
         async with connect(home) as second, connect(home) as third:
-            await eventually(lambda: third.fleet.operator in third.fleet.agents, "the join")
+            await eventually(lambda: third.fleet.operator in third.fleet.registry_entries, "the join")
             leaving = asyncio.create_task(stack.aclose())
             await eventually(lambda: EngineRole.VIEWER in {second.fleet.role, third.fleet.role}, "they notice")
             noticed = second if second.fleet.role is EngineRole.VIEWER else third
@@ -154,7 +154,7 @@ async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_comma
             await leaving
             for one in (second, third):
                 await eventually(lambda one=one: one.fleet.role is EngineRole.HOST, "it goes on")  # type: ignore[misc]
-            await eventually(lambda: not third.fleet.agents["anna"].done, "one engine for both")
+            await eventually(lambda: not third.fleet.registry_entries["anna"].done, "one engine for both")
             assert not first.parting_message
 
 
@@ -169,7 +169,7 @@ async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(co
             why = second.fleet.read_only_reason
             assert why.startswith(f"the dashboard of pid {os.getpid()} hosts {home.path} and serves no window here: ")
             assert "XDG_STATE_HOME" in why
-            await eventually(lambda: "bob" in second.fleet.agents, "it looks at its own")
+            await eventually(lambda: "bob" in second.fleet.registry_entries, "it looks at its own")
             refused = await second.run_command(MarkTurnSeen("bob"))
             assert refused == CommandOutcome(succeeded=False, message=f"{why}; nothing was written")
             await stack.aclose()
@@ -246,7 +246,7 @@ async def test_daemon_takes_over_running_rows_before_the_exit_message_says_so(co
     if not ancestry.explain_why_process_is_not_user(home, os.getpid()):  # the daemon asks who this test is
         async with connect(home) as again:
             await eventually(lambda: again.fleet.role is EngineRole.HOST, "a window of the daemon's")
-            await eventually(lambda: again.fleet.operator in again.fleet.agents, "the person is back")
+            await eventually(lambda: again.fleet.operator in again.fleet.registry_entries, "the person is back")
 
 
 async def test_another_open_window_takes_over_on_exit_and_no_daemon_starts(comm_home: Path, monkeypatch) -> None:
@@ -258,7 +258,7 @@ async def test_another_open_window_takes_over_on_exit_and_no_daemon_starts(comm_
         first = await stack.enter_async_context(connect(home))
         second = connect(home)
         async with second:
-            await eventually(lambda: second.fleet.operator in second.fleet.agents, "the join")
+            await eventually(lambda: second.fleet.operator in second.fleet.registry_entries, "the join")
             await stack.aclose()
             assert not first.parting_message
             await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")

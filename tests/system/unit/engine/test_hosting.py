@@ -67,7 +67,7 @@ def engine(home: CommHome, only_look: str = "") -> Engine:
 
 
 def joined(one: Engine) -> Callable[[], bool]:
-    return lambda: one.fleet.operator in one.fleet.agents
+    return lambda: one.fleet.operator in one.fleet.registry_entries
 
 
 def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
@@ -82,7 +82,7 @@ def everything(*folders: Path) -> dict[str, tuple[int, int, bytes]]:
 
 async def looked(one: Engine) -> None:
     await eventually(lambda: one.fleet.registry.status is not RegistryReadStatus.NOT_YET, "a look")
-    await eventually(lambda: set(one.fleet.mail) == set(one.fleet.agents), "the counts")
+    await eventually(lambda: set(one.fleet.mail) == set(one.fleet.registry_entries), "the counts")
 
 
 async def test_first_engine_hosts_and_its_lock_is_under_the_state_root(comm_home: Path) -> None:
@@ -106,13 +106,13 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
             assert (second.fleet.role, second.fleet.read_only_reason) == (EngineRole.VIEWER, why)
             assert second.fleet.operator == "operator-box"
             put_entries(comm_home, bob={"state": "working"})
-            await eventually(lambda: "bob" in second.fleet.agents, "it is live")
+            await eventually(lambda: "bob" in second.fleet.registry_entries, "it is live")
             refused = await second.run_command(MarkTurnSeen("anna"))
             assert refused == CommandOutcome(succeeded=False, message=f"{why}; nothing was written")
             await stack.aclose()
             await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
-            await eventually(lambda: not second.fleet.agents["anna"].done, "it writes")
+            await eventually(lambda: not second.fleet.registry_entries["anna"].done, "it writes")
             lines = [
                 line.text
                 for line in (await second.run_command(ReadEventLog())).lines
@@ -206,7 +206,7 @@ async def test_engine_with_an_unusable_state_root_is_read_only_and_says_what_to_
         path = paths.daemon_lock_path(environ())
         assert one.fleet.read_only_reason == f"this dashboard is read-only: {path} could not be opened: Not a directory"
         await looked(one)
-        assert "operator-box" not in one.fleet.agents
+        assert "operator-box" not in one.fleet.registry_entries
 
 
 @pytest.mark.parametrize(
@@ -373,7 +373,7 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
         outcome = await one.run_command(SnoozeWaitingAgent("anna"))
         assert outcome == CommandOutcome(succeeded=True, message="set @anna aside until something changes")
         assert dict(one.fleet.snoozes) == {
-            "anna": AgentStateWhenSnoozed("done", one.fleet.agents["anna"].status_at, 0, "")
+            "anna": AgentStateWhenSnoozed("done", one.fleet.registry_entries["anna"].status_at, 0, "")
         }
         assert await one.run_command(SnoozeWaitingAgent("nobody")) == CommandOutcome(
             succeeded=False, message="@nobody does not need you"
@@ -385,7 +385,7 @@ async def test_snoozed_need_stays_snoozed_across_a_restart_until_something_chang
         assert list(one.fleet.snoozes) == ["anna"]
         await looked(one)
         put_entries(comm_home, anna={"state": "blocked", "dialog": "Bash?"})
-        await eventually(lambda: one.fleet.agents["anna"].fact == "dialog", "the change")
+        await eventually(lambda: one.fleet.registry_entries["anna"].fact == "dialog", "the change")
         # A mark of what is no longer so goes with the next one that is set.
         await one.run_command(SnoozeWaitingAgent("bob"))
         assert list(one.fleet.snoozes) == ["bob"]
@@ -422,7 +422,7 @@ async def test_send_waits_for_a_join_that_is_listed_but_unfinished_and_is_then_f
             return super().replace(draft, path, *more, **how)
 
     async with engine(put_entries(comm_home, anna=DONE)._replace(disk=SlowSelfFile())) as one:
-        await eventually(lambda: "operator-box" in one.fleet.agents, "the entry")
+        await eventually(lambda: "operator-box" in one.fleet.registry_entries, "the entry")
         asyncio.get_running_loop().call_later(0.2, sent.set)
         assert (await one.run_command(SendMessage("anna", "hello"))).message == "filed -> @anna"
 

@@ -48,7 +48,7 @@ def read(*agents: Agent, at: float = 10.0) -> RegistryLoaded:
 
 def test_agents_of_the_registry_are_sorted_by_handle() -> None:
     fleet = folded(read(BEA, ANNA))
-    assert list(fleet.agents) == ["anna", "bea"]
+    assert list(fleet.registry_entries) == ["anna", "bea"]
     assert fleet.registry == RegistryReadResult(RegistryReadStatus.PRESENT, 10.0, version=1)
     assert fleet.revision == 1
 
@@ -56,7 +56,7 @@ def test_agents_of_the_registry_are_sorted_by_handle() -> None:
 def test_unreadable_registry_keeps_the_last_good_agents_with_their_age() -> None:
     """WRI-11: failing to read the registry does not mean that an entry is gone."""
     fleet = folded(read(ANNA), RegistryLoadFailed(missing=False, reason="it is empty"))
-    assert list(fleet.agents) == ["anna"]
+    assert list(fleet.registry_entries) == ["anna"]
     assert fleet.registry == RegistryReadResult(
         RegistryReadStatus.UNREADABLE, 10.0, missing=False, error="it is empty", version=1
     )
@@ -67,7 +67,7 @@ def test_unreadable_registry_keeps_the_last_good_agents_with_their_age() -> None
 
 def test_registry_that_is_unreadable_from_the_start_has_no_good_snapshot() -> None:
     fleet = folded(RegistryLoadFailed(missing=True, reason="it is missing"))
-    assert (fleet.registry.read_at, fleet.registry.missing, dict(fleet.agents)) == (None, True, {})
+    assert (fleet.registry.read_at, fleet.registry.missing, dict(fleet.registry_entries)) == (None, True, {})
 
 
 def test_unchanged_registry_notifies_nobody_and_refreshes_its_age() -> None:

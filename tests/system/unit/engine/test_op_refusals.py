@@ -213,7 +213,9 @@ async def test_relayed_input_does_not_pile_up_if_the_terminal_stops_reading():
 
 def test_change_whose_order_leaves_out_an_agent_is_refused():
     with pytest.raises(json_values.JsonDecodingError):
-        fleet_deltas.apply_fleet_delta(Fleet(agents={"a": Agent("a"), "b": Agent("b")}), {"agents": {"order": ["a"]}})
+        fleet_deltas.apply_fleet_delta(
+            Fleet(registry_entries={"a": Agent("a"), "b": Agent("b")}), {"agents": {"order": ["a"]}}
+        )
 
 
 async def test_agent_may_not_type_into_a_shell_that_shows_a_dialog_not_yet_listed(ops):
