@@ -115,7 +115,7 @@ _INHERITED_FIELDS = (
     "queues",
     "pull_requests",
     "merges",
-    "planned",
+    "planned_tasks",
     "checks",
     "started_tasks",
     "decisions",

@@ -35,7 +35,7 @@ _QUIET_FIELDS = (
     "queues",
     "pull_requests",
     "checks",
-    "planned",
+    "planned_tasks",
     "started_tasks",
     "decisions",
 )
@@ -103,11 +103,11 @@ class Roster:
         for question in fleet.get_mail(fleet.operator).questions:
             asker = question.session if question.session in fleet.registry_entries else fleet.operator
             self._questions[asker] = (*self._questions.get(asker, ()), question)
-        self._starting = {task.folder: task for task in fleet.planned.values() if task.note == STARTING_NOTE}
+        self._starting = {task.folder: task for task in fleet.planned_tasks.values() if task.note == STARTING_NOTE}
         self._add_agents(earlier, is_rest_same=is_rest_same)
         self.planned = [
             earlier[key] if is_rest_same and key in earlier else self._join(key, NO_ENTRY, None)._replace(planned=task)
-            for key, task in fleet.planned.items()
+            for key, task in fleet.planned_tasks.items()
             if not self._has_terminal(task)
         ]
         """The planned tasks. They can be found and are listed, but iteration leaves them out."""

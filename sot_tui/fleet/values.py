@@ -493,6 +493,7 @@ class Absence(NamedTuple):
     snoozes="aside",
     event_count="events",
     registry_entries="agents",
+    planned_tasks="planned",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -552,7 +553,7 @@ class Fleet(NamedTuple):
     """The user's home folder on this machine, which `~` stands for; empty if unknown."""
     address_host: str = ""
     """The host name that ends this machine's generated addresses. Unlike `host`, it ignores `SOT_SELF_HOST`."""
-    planned: Mapping[str, PlannedTask] = MappingProxyType({})
+    planned_tasks: Mapping[str, PlannedTask] = MappingProxyType({})
     """The tasks that wait to start, by id."""
     checks: Mapping[str, WorkCheck] = MappingProxyType({})
     """The checks by `AgentView.id`. One may be from an earlier turn, so read it with `get_current_check`."""

@@ -135,9 +135,11 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         lines += _format_phase(fleet, agent, now)
     if others and is_terminal:
         lines.append(_ADDRESS_ADVICE)
-    if fleet.planned:
+    if fleet.planned_tasks:
         lines.append("planned:")
-        lines += [sanitize_line(f"  {task.listed_as:<32} {task.describe_wait(now)}") for task in fleet.planned.values()]
+        lines += [
+            sanitize_line(f"  {task.listed_as:<32} {task.describe_wait(now)}") for task in fleet.planned_tasks.values()
+        ]
     if fleet.started_tasks:
         from sot_tui.verbs.shared.sibling_list import format_sibling_tasks  # noqa: PLC0415  (slow to import)
 

@@ -201,7 +201,7 @@ class TaskScene:
 
     def show(self, **changes):
         before = self.core.fleet
-        fleet = make_fleet(**changes)._replace(planned=before.planned, started_tasks=before.started_tasks)
+        fleet = make_fleet(**changes)._replace(planned_tasks=before.planned_tasks, started_tasks=before.started_tasks)
         self.core.fleet = with_numbered_turns(fleet, before, self.clock.now())
 
     async def plan(self, *tasks, **options):

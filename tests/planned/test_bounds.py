@@ -52,7 +52,7 @@ def test_disk_with_space_but_no_inodes_is_nearly_full(tmp_path, monkeypatch):
 
 def test_starting_task_has_one_line():
     task = PlannedTask("task:1", "a", "/shop", "/shop", "/wt", "a", "claude", note=STARTING_NOTE)
-    fleet = Fleet("/comm", "box", planned={task.id: task})
+    fleet = Fleet("/comm", "box", planned_tasks={task.id: task})
     assert [line.id for line in get_roster(fleet).listed] == [task.id]
     row = RowSnapshot("ws-a", "a", "a", "/wt", "claude", "starting", task="a")
     assert [line.row for line in get_roster(fleet._replace(rows={row.id: row})).listed] == [row]

@@ -77,5 +77,5 @@ def test_permission_mode_comes_from_the_arguments_before_the_settings(tmp_path):
 def test_task_that_is_listed_beside_its_new_agent_keeps_a_readable_name():
     task = PlannedTask("task:1", "Fix it", "/shop", "/shop", "/worktrees/shop-wt-fix", "fix", "claude")
     row = RowSnapshot("r", "r", "shop-wt-fix", task.folder, "claude", "starting")
-    names = labels.get_display_names_by_key(Fleet(rows={"r": row}, planned={task.id: task}))
+    names = labels.get_display_names_by_key(Fleet(rows={"r": row}, planned_tasks={task.id: task}))
     assert names == {"row:r": "shop/fix", "task:1": "shop/fix (task)"}

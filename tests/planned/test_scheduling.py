@@ -119,7 +119,7 @@ async def test_follower_that_needed_the_user_still_does_in_a_new_engine(engine):
     follower = make_task("b", StartCondition(AFTER, 0, "a", find_folder("a")), held_since=NOW - 600)
     await engine.store(Fleet(), StoredTask(follower))
     await engine.schedule()
-    assert engine.core.fleet.planned[follower.id].held_since == NOW - 600
+    assert engine.core.fleet.planned_tasks[follower.id].held_since == NOW - 600
 
 
 async def test_start_is_finished_although_the_scheduler_fails_meanwhile(engine, monkeypatch):
@@ -213,14 +213,14 @@ def test_work_is_offered_and_followed_only_if_its_last_turn_passed(activity, ses
 
 def test_wait_that_would_form_a_cycle_is_detected():
     tasks = [make_task(name, StartCondition(AFTER, 0, other, find_folder(other))) for name, other in ("ba", "cb")]
-    fleet = Fleet(planned={task.id: task for task in tasks})
+    fleet = Fleet(planned_tasks={task.id: task for task in tasks})
     assert readiness.would_wait_for_itself(fleet, find_folder("a"), find_folder("c"))
     assert not readiness.would_wait_for_itself(fleet, find_folder("c"), find_folder("a"))
 
 
 @pytest.mark.parametrize(("held_since", "is_awake"), [(0.0, True), (NOW, False)])
 def test_machine_is_kept_awake_only_for_a_task_that_can_start_without_the_user(held_since, is_awake):
-    fleet = Fleet(planned={"task:a": make_task("a", held_since=held_since)})
+    fleet = Fleet(planned_tasks={"task:a": make_task("a", held_since=held_since)})
     assert readiness.has_unattended_work(fleet, NOW, counts_running=False) is is_awake
 
 

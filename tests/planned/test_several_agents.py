@@ -101,7 +101,7 @@ async def test_plan_with_a_sandbox_that_does_not_work_is_shown_with_the_cause_an
     assert warning.problem == "Claude Code's sandbox does not work here: socat is not installed"
     with pytest.raises(RefusedError, match="socat"):
         await plan_list(mode="sandbox")
-    assert not engine.core.fleet.planned
+    assert not engine.core.fleet.planned_tasks
 
 
 async def test_plan_says_which_agent_has_no_sandbox(plan_list):

@@ -53,7 +53,7 @@ UNTRUSTED = replace(PLAN, warnings=(PlanWarning(TRUST, "It will ask"),))
 
 def make_scene(activity="! Done"):
     scene = Night([("tax", "Round tax", activity, "")])
-    scene.show(scene.fleet._replace(planned={task.id: task for task in (FIRST, SECOND)}))
+    scene.show(scene.fleet._replace(planned_tasks={task.id: task for task in (FIRST, SECOND)}))
     scene.answers |= {PlanTasks: PLAN, CreateRow: StartRowResult(True, "", "shop-wt-tax")}
     return scene
 

@@ -36,7 +36,7 @@ async def test_cancel_spares_running_tasks_and_other_lists(engine, whole_list, l
     await engine.plan(*tasks, StoredTask(make_task("d", planned_at=1)))
     await engine.core.handle(CancelTask("task:a", whole_list))
     assert ("".join(stored.task.text for stored in engine.on_disk.tasks), engine.on_disk.finished) == (left, ())
-    assert "task:c" not in engine.core.fleet.planned
+    assert "task:c" not in engine.core.fleet.planned_tasks
 
 
 async def test_failed_task_waits_again_after_an_edit_but_not_after_a_move_or_a_refusal(engine):
@@ -79,7 +79,7 @@ async def test_file_decides_if_a_write_fails_after_taking_effect(engine, monkeyp
     with pytest.raises(RefusedError, match="Input/output"):
         await engine.core.handle(CancelTask("task:tax"))
     await engine.plan()
-    assert engine.core.fleet.planned == {}
+    assert engine.core.fleet.planned_tasks == {}
 
 
 async def test_second_writer_waits_for_an_open_store_and_its_task_wakes_the_services(engine):

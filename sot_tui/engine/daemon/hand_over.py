@@ -84,7 +84,7 @@ def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     """
     return (
         fleet.away
-        or bool(fleet.planned)
+        or bool(fleet.planned_tasks)
         or bool(fleet.hand_overs)
         or any(row.last_session for row in fleet.rows.values())  # a prompt can resume it
         or _has_work_for_other_terminals(fleet, now)
@@ -106,7 +106,7 @@ def _describe_what_goes_on(fleet: Fleet, now: float) -> str:
     parts = [_describe_running_agents(running)] if running else []
     if count_pending_merges(fleet.merges):
         parts.append("The merge queue continues")
-    if fleet.planned:
+    if fleet.planned_tasks:
         parts.append(_TASKS_STAY)
     if parts:
         return ". ".join(parts)
@@ -119,7 +119,7 @@ def _describe_what_stops(fleet: Fleet, now: float) -> str:
     """Return the greatest loss if no daemon takes over, or ""."""
     status = _describe_what_goes_on(fleet, now)
     running = count_agents_needing_daemon(fleet, now)
-    if fleet.planned:
+    if fleet.planned_tasks:
         return 'No planned task starts until you open sot-tui again, as on_leave is "never"'
     if count_pending_merges(fleet.merges):
         return 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
@@ -189,7 +189,7 @@ class DaemonHandover:
         running = count_agents_needing_daemon(fleet, self._home.clock.now())
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
         parts = [_describe_running_agents(running)] if running else []
-        if fleet.planned:
+        if fleet.planned_tasks:
             parts.append(_TASKS_STAY)
         if parts and holder.process_kind == "daemon":
             self.exit_message = f"{'. '.join(parts)}. {self._describe_way_back()}"

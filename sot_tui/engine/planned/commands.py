@@ -95,7 +95,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         )
         if not draft.tasks:
             return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
-        check_limits([task.text for task in (*core.fleet.planned.values(), *draft.tasks)])
+        check_limits([task.text for task in (*core.fleet.planned_tasks.values(), *draft.tasks)])
         project = draft.tasks[0].project
         calls = {key: shell.call for key, shell in shells.items()}
         choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project))
@@ -204,7 +204,7 @@ async def _change_task(context: CommandContext, command: ChangeTask) -> CommandO
     async with _open_store(context) as store:
         stored = store.require_unstarted(command.id)
         task = _replace_text(stored.task, command.text.strip() or stored.task.text)
-        check_limits([other.text for other in {**context.core.fleet.planned, task.id: task}.values()])
+        check_limits([other.text for other in {**context.core.fleet.planned_tasks, task.id: task}.values()])
         if command.when is not None:
             plan = UsagePlan(task.agent, stored.login)
             task = task._replace(when=await context.get(ConditionJudge).resolve(command.when, task.folder, plan))

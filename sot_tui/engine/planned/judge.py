@@ -178,7 +178,7 @@ class ConditionJudge:
         now = self._clock.now()
         name = condition.name
         # The predecessor has not started yet.
-        if any(task.folder == condition.folder for task in fleet.planned.values()):
+        if any(task.folder == condition.folder for task in fleet.planned_tasks.values()):
             return ConditionVerdict()
         agent = readiness.find_agent_in_folder(fleet, condition.folder)
         predecessor = self._follow(condition, agent)

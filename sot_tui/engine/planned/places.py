@@ -75,7 +75,7 @@ class Places:
                 self.expect_turn(agent_id)
             elif mono > deadline or (agent and self._has_expected_turn_begun(agent, now)):
                 self._expected.pop(agent_id, None)
-        starting = {task.id for task in fleet.planned.values() if task.note == STARTING_NOTE}
+        starting = {task.id for task in fleet.planned_tasks.values() if task.note == STARTING_NOTE}
         taken = {*busy, *self._expected, *starting, *self._unsaved_starts} - {without}
         return int(self._core.settings.config.values["max_working"]) - len(taken)
 

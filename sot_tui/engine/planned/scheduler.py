@@ -143,7 +143,7 @@ class TaskScheduler:
         # Work that has begun comes before new work: allowed requests, mail and prompts.
         ahead = len(fleet.allowed) + count_tasks_awaiting_place(fleet, now) + count_prompts_awaiting_place(fleet, now)
         free = max(0, self._places.count_free_places() - ahead)
-        unstarted = {task.folder for task in fleet.planned.values()}
+        unstarted = {task.folder for task in fleet.planned_tasks.values()}
         judge = cache(self._judge.judge_time_or_predecessor)
         holds = ListHolds(fleet, (*self._list_tasks(RUNNING), *self._store.contents.finished), now)
         first_starts = FirstStarts(fleet, (*self._store.contents.tasks, *self._store.contents.finished))

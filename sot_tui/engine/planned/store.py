@@ -142,7 +142,7 @@ class TaskStore:
     def _publish(self, contents: TaskFileContents) -> None:
         self._contents = contents
         self.tasks = {stored.task.id: stored for stored in contents.tasks}
-        self._core.update_fleet(planned=contents.planned, started_tasks=contents.started)
+        self._core.update_fleet(planned_tasks=contents.planned, started_tasks=contents.started)
         self.changed.set()
         if self.tasks or any(stored.row for stored in contents.finished):
             self.has_had_tasks.set()

@@ -131,7 +131,7 @@ def _name_outcome(task: TaskStatus) -> TaskOutcome | None:
 
 def has_tasks(fleet: Fleet) -> bool:
     """Return whether there is anything that a summary could count."""
-    return bool(fleet.checks or fleet.planned or fleet.merged_tasks)
+    return bool(fleet.checks or fleet.planned_tasks or fleet.merged_tasks)
 
 
 def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]:

@@ -94,7 +94,7 @@ def count_prompts_awaiting_place(fleet: Fleet, now: float) -> int:
 
 def has_unattended_work(fleet: Fleet, now: float, *, counts_running: bool) -> bool:
     """Return whether a task or prompt can start without the user or, with `counts_running`, work goes on."""
-    waits = [task.when for task in fleet.planned.values() if not task.held_since]
+    waits = [task.when for task in fleet.planned_tasks.values() if not task.held_since]
     waits += [prompt.when for queue in fleet.queues.values() for prompt in queue.prompts if prompt.when.kind]
     # A wait without a predecessor ends by itself. One with a predecessor ends only if some agent still works.
     if any(not when.folder for when in waits) or any(queue.continuation for queue in fleet.queues.values()):
@@ -127,7 +127,7 @@ def find_agent_in_folder(fleet: Fleet, folder: str) -> AgentView | None:
 
 def would_wait_for_itself(fleet: Fleet, waiter: str, predecessor: str) -> bool:
     """Return whether the work in the folder `predecessor` waits, through tasks or prompts, for that in `waiter`."""
-    waits = [(task.folder, task.when.folder) for task in fleet.planned.values()]
+    waits = [(task.folder, task.when.folder) for task in fleet.planned_tasks.values()]
     waits += [(agent.work_folder, prompt.when.folder) for agent in get_roster(fleet) for prompt in agent.queue.prompts]
     reached = set[str]()
     newest = {predecessor}

@@ -232,7 +232,7 @@ def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -
     errors = dict.fromkeys(("reviewers", "checks", "merges", "planned tasks"), "")  # in the order that they are shown
     with _noting_unreadable_file(errors, "planned tasks"):
         tasks = task_file.read_task_file(home, environ)
-        fleet = fleet._replace(planned=tasks.planned, started_tasks=tasks.started)
+        fleet = fleet._replace(planned_tasks=tasks.planned, started_tasks=tasks.started)
         fleet = fleet._replace(decisions=read_decisions(home.disk, environ))
     with _noting_unreadable_file(errors, "checks"):
         checks = read_checks(home, environ)

@@ -482,7 +482,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         window_state.form = None
         first_id = plan.tasks[0].id
         # The agent list can select the task only once it has arrived there.
-        await window_state.poll_briefly_until_true(lambda: first_id in window_state.fleet.planned)
+        await window_state.poll_briefly_until_true(lambda: first_id in window_state.fleet.planned_tasks)
         count = len(plan.tasks)
         message = f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task"
         window_state.show_success(message)

@@ -50,12 +50,12 @@ async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, P
     facts = [("Task", task.title) for _, task in tasks]
     ids = {task.id for _, task in tasks}
     for machine, task in tasks:
-        followers = (other for other in machine.fleet.planned.values() if other.when.folder == task.folder)
+        followers = (other for other in machine.fleet.planned_tasks.values() if other.when.folder == task.folder)
         facts += [("Holds", other.listed_as) for other in followers if other.id not in ids]
     machine, first = tasks[0]
     count = pluralize(len(tasks), "planned task")
     # For a single task, offer to remove the whole list that it belongs to.
-    listed = sum(other.is_in_list_of(first) for other in machine.fleet.planned.values()) if len(tasks) == 1 else 0
+    listed = sum(other.is_in_list_of(first) for other in machine.fleet.planned_tasks.values()) if len(tasks) == 1 else 0
     whole = Dangerous(f"Whole list of {listed}") if listed > 1 else ""
     dialog = ConfirmDialog(screen.window_state, f"Remove {count}?", tuple(facts), Dangerous("Remove"), whole)
     choice = await screen.push_screen_and_await_result(dialog)

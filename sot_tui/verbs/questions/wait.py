@@ -126,7 +126,7 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
         return None
     fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
     # By this name a task is still found while its agent is starting.
-    task = next((task for task in fleet.planned.values() if task.listed_as == name), None)
+    task = next((task for task in fleet.planned_tasks.values() if task.listed_as == name), None)
     if task:
         return PlannedTaskWaiter(home, task)
     if not agent_lookup.find_matching_agents(home, fleet, name):

@@ -35,7 +35,7 @@ def test_listing_cannot_be_overwritten_by_an_agents_text(run, monkeypatch):
     rows = {"shop": scene.fleet.rows["shop"]._replace(root=f"/{text}")}
     planned = {"t": Mock(listed_as=text, **{"describe_wait.return_value": ""})}
     monkeypatch.setattr(
-        scan, "scan_fleet", lambda *_, **__: scene.fleet._replace(registry_entries={}, rows=rows, planned=planned)
+        scan, "scan_fleet", lambda *_, **__: scene.fleet._replace(registry_entries={}, rows=rows, planned_tasks=planned)
     )
     monkeypatch.setattr(
         labels,

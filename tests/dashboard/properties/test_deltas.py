@@ -204,7 +204,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
             continuation=st.none() | st.builds(Continuation, NUMBER, TEXT),
         )
     ),
-    planned=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, arguments=st.tuples(TEXT))),
+    planned_tasks=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, arguments=st.tuples(TEXT))),
     checks=mapping(st.builds(make_check, st.sampled_from(CheckState), TEXT, NUMBER, st.tuples(TEXT))),
     reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
     merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),

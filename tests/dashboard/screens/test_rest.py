@@ -71,7 +71,7 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
         "queues",
         "pull_requests",
     }
-    per_agent |= {"checks", "planned"}
+    per_agent |= {"checks", "planned_tasks"}
     per_agent |= {"decisions", "started_tasks", "turns"}  # they reach an entry through its agent's view
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS - {"git"}:
         desk = WindowState(FakeClient(fleet()))

@@ -78,7 +78,9 @@ class Night(Scene):
         folder = find_folder(name, project)
         when = StartCondition(AFTER if note else MERGED, 0, f"{project}/{parent}", find_folder(parent, project))
         task = PlannedTask(f"task:{name}", text, root, root, folder, name, "claude", when, note=note, position=number)
-        self.show(self.fleet._replace(planned={**self.fleet.planned, task.id: task._replace(is_held=bool(note))}))
+        self.show(
+            self.fleet._replace(planned_tasks={**self.fleet.planned_tasks, task.id: task._replace(is_held=bool(note))})
+        )
 
     def _add_agent(self, number, project, name, text, activity, parent):
         row = f"{project}-wt-{name}"

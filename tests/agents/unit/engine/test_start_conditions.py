@@ -110,7 +110,7 @@ TASK = PlannedTask("task:1", "go", "/work", "/work", "/work/r", "r", "claude")
 PREDECESSORS = {
     "merged": (make_fleet(make_row()), LANDED, True, ""),
     "merged, but working again": (make_fleet(make_row("working")), LANDED, False, ""),
-    "not started": (make_fleet(planned={TASK.id: TASK}), AwaitedWork(is_gone=True), False, ""),
+    "not started": (make_fleet(planned_tasks={TASK.id: TASK}), AwaitedWork(is_gone=True), False, ""),
     "unreadable": (make_fleet(make_row("working")), UNREADABLE, False, "cannot be read"),
     "removed": (make_fleet(), AwaitedWork(is_gone=True), False, "was removed"),
     "without an agent": (make_fleet(), ON_BRANCH, False, "has no agent"),
@@ -179,7 +179,7 @@ async def test_slot_that_was_just_given_out_is_not_given_out_again_at_once(scene
 
 async def test_slot_of_a_task_whose_worktree_is_being_created_is_not_given_to_a_prompt(scene):
     task = PlannedTask("task:t", "Tax", "/shop", "/shop", "/work/t", "t", "claude", note=STARTING_NOTE)
-    core = scene.make_core(make_fleet(make_row(), planned={task.id: task}), max_working=1)
+    core = scene.make_core(make_fleet(make_row(), planned_tasks={task.id: task}), max_working=1)
     assert not (await ConditionJudge(core).judge(StartCondition(IN_TURN), find(core))).is_met
 
 

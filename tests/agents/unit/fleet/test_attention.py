@@ -70,7 +70,7 @@ def test_no_continue_is_sent_while_the_user_has_paused_the_queue():
 @pytest.mark.parametrize(("held_since", "reasons"), [(NOW - 60, [AttentionReason.HELD]), (0.0, [])])
 def test_waiting_task_needs_the_user_only_if_it_cannot_start(held_since, reasons):
     task = PlannedTask("task:a", "Fix it", "/shop", "/shop", "/wt", "a", "claude", held_since=held_since)
-    assert list_reasons(Fleet(planned={task.id: task})) == reasons
+    assert list_reasons(Fleet(planned_tasks={task.id: task})) == reasons
 
 
 @pytest.mark.parametrize(("handled", "reasons"), [((), [AttentionReason.FEEDBACK]), (("ci",), [])])
@@ -143,7 +143,7 @@ NEEDS = {
         "BLOCKED",
     ),
     "a dialog while another is allowed": (make_fleet(make_row("blocked"), allowed=("other",)), "BLOCKED"),
-    "a held task": (make_fleet(planned={TASK.id: TASK._replace(held_since=NOW)}), "HELD"),
+    "a held task": (make_fleet(planned_tasks={TASK.id: TASK._replace(held_since=NOW)}), "HELD"),
 }
 
 

@@ -85,7 +85,7 @@ def test_name_that_could_mean_two_agents_or_an_unstarted_task_is_refused():
     with pytest.raises(RefusedError, match="several agents are called tax"):
         agent_names.resolve_agent_or_task(make_fleet(*rows), UserMarks(), "tax")
     with pytest.raises(RefusedError, match="not started"):
-        agent_names.resolve_agent(make_fleet(planned={TASK.id: TASK}), UserMarks(), "shop/tax")
+        agent_names.resolve_agent(make_fleet(planned_tasks={TASK.id: TASK}), UserMarks(), "shop/tax")
 
 
 @pytest.mark.guard
