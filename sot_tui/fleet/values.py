@@ -494,6 +494,7 @@ class Absence(NamedTuple):
     event_count="events",
     registry_entries="agents",
     planned_tasks="planned",
+    allowed_request_ids="allowed",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -564,7 +565,7 @@ class Fleet(NamedTuple):
     absence: Absence = Absence()
     merged_tasks: Mapping[str, MergedTask] = MappingProxyType({})
     """The tasks that were merged and removed, by the id that their agent had."""
-    allowed: tuple[str, ...] = ()
+    allowed_request_ids: tuple[str, ...] = ()
     """The ids of the requests that the user has allowed, and whose agents wait for a place."""
     started_tasks: Mapping[str, StartedTask] = MappingProxyType({})
     """The planned tasks that have an agent, by that agent's id."""
@@ -600,7 +601,7 @@ class Fleet(NamedTuple):
         return self.mail.get(handle, _NO_MAIL)
 
     def has_allowed(self, requests: Iterable[PendingAgentRequest]) -> bool:
-        return any(request.id in self.allowed for request in requests)
+        return any(request.id in self.allowed_request_ids for request in requests)
 
     def is_local(self, entry: Agent) -> bool:
         """Return whether a registry entry was made on this machine."""

@@ -59,5 +59,5 @@ def test_command_that_the_confirmation_cannot_show_whole_is_answered_alone(comma
 
 
 def test_allowed_request_no_longer_needs_the_user():
-    fleet = make_fleet("make db", "make db")._replace(allowed=("t0",))
+    fleet = make_fleet("make db", "make db")._replace(allowed_request_ids=("t0",))
     assert {need.agent.row.id for need in collect_attention_items(fleet, NOW)} == {"shop-wt-t1", "shop-wt-over"}

@@ -44,7 +44,7 @@ class AllowedRequests:
 
     def add(self, context: CommandContext, ids: list[str]) -> None:
         self._contexts |= dict.fromkeys(ids, context)
-        self._core.update_fleet(allowed=tuple(self._contexts))
+        self._core.update_fleet(allowed_request_ids=tuple(self._contexts))
         self._added.set()
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
@@ -56,7 +56,7 @@ class AllowedRequests:
                     await self._allow_in_turn(context, request_id)
                 finally:
                     del self._contexts[request_id]
-                    self._core.update_fleet(allowed=tuple(self._contexts))
+                    self._core.update_fleet(allowed_request_ids=tuple(self._contexts))
             await self._added.wait()
 
     def _find(self, request_id: str) -> tuple[AgentView, PendingAgentRequest] | None:

@@ -141,7 +141,11 @@ class TaskScheduler:
         fleet = self._core.fleet
         now = self._clock.now()
         # Work that has begun comes before new work: allowed requests, mail and prompts.
-        ahead = len(fleet.allowed) + count_tasks_awaiting_place(fleet, now) + count_prompts_awaiting_place(fleet, now)
+        ahead = (
+            len(fleet.allowed_request_ids)
+            + count_tasks_awaiting_place(fleet, now)
+            + count_prompts_awaiting_place(fleet, now)
+        )
         free = max(0, self._places.count_free_places() - ahead)
         unstarted = {task.folder for task in fleet.planned_tasks.values()}
         judge = cache(self._judge.judge_time_or_predecessor)

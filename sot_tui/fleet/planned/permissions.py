@@ -29,7 +29,7 @@ def list_identical_requests(fleet: Fleet, agent: AgentView) -> list[tuple[AgentV
 
     def identify_request(asker: AgentView) -> tuple[object, ...] | None:
         request = find_command_request(asker)
-        if request is None or request.id in fleet.allowed or not (asker.check and asker.check.repository):
+        if request is None or request.id in fleet.allowed_request_ids or not (asker.check and asker.check.repository):
             return None
         if len(request.command) > _SHOWN_CHARS or not (request.command.isprintable() and request.command.isascii()):
             return None  # the confirmation could not show all of it

@@ -71,7 +71,7 @@ class DashboardHeaderCounts(NamedTuple):
 
 def get_reason_agent_needs_user(fleet: Fleet, agent: AgentView, now: float) -> AttentionItem | None:
     """Return why an agent needs the user, or None if it does not or the user has snoozed it."""
-    if fleet.allowed and fleet.has_allowed(agent.all_requests):
+    if fleet.allowed_request_ids and fleet.has_allowed(agent.all_requests):
         return None
     need = get_attention_item_ignoring_snooze(fleet, agent, now)
     if need and need.why is AttentionReason.LIMITED and agent.status(now).has_usage_limit_reset(now):

@@ -83,7 +83,7 @@ def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
         return _describe_limit(agent, now) + _describe_others_at_limit(fleet, agent, now)
     if derived.is_logged_out:
         return _describe_expired_login(fleet, agent, now)
-    if fleet.allowed and fleet.has_allowed(agent.all_requests):
+    if fleet.allowed_request_ids and fleet.has_allowed(agent.all_requests):
         return f"Allowed, and waits for a place: {derived.summary}"
     if queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
         return f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.paused

@@ -303,7 +303,7 @@ async def test_only_the_allowed_request_is_approved_once_when_a_slot_is_free(cor
     allowing.places = 1
     await core.advance(POLL_SECS)
     assert allowing.answered == answers
-    assert core.fleet.allowed == ("make",) * len(answers), "its place is taken until the agent has reacted"
+    assert core.fleet.allowed_request_ids == ("make",) * len(answers), "its place is taken until the agent has reacted"
     assert not allowing.task.done()
 
 
@@ -325,7 +325,7 @@ async def test_no_key_is_typed_if_an_allowed_request_is_settled_while_its_screen
 @pytest.mark.guard
 async def test_allowing_requests_that_are_already_settled_fails(core):
     outcome = await CommandContext(core).run_command(AllowRequests(("make",)))
-    assert (outcome.succeeded, core.fleet.allowed) == (False, ())
+    assert (outcome.succeeded, core.fleet.allowed_request_ids) == (False, ())
 
 
 @pytest.mark.guard

@@ -220,7 +220,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     reviewed_stops=st.none() | st.tuples(TEXT),
     shell_landings=st.tuples(TEXT),
     keeps_decisions=st.booleans(),
-    allowed=st.tuples(TEXT),
+    allowed_request_ids=st.tuples(TEXT),
     absence=st.builds(Absence, NUMBER, NUMBER),
     last_lock_removal=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )

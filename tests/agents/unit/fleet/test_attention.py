@@ -142,7 +142,7 @@ NEEDS = {
         ),
         "BLOCKED",
     ),
-    "a dialog while another is allowed": (make_fleet(make_row("blocked"), allowed=("other",)), "BLOCKED"),
+    "a dialog while another is allowed": (make_fleet(make_row("blocked"), allowed_request_ids=("other",)), "BLOCKED"),
     "a held task": (make_fleet(planned_tasks={TASK.id: TASK._replace(held_since=NOW)}), "HELD"),
 }
 
