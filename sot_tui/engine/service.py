@@ -111,7 +111,7 @@ _INHERITED_FIELDS = (
     "rows",
     "snoozes",
     "sessions",
-    "links",
+    "session_links",
     "queues",
     "pull_requests",
     "merges",

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 # The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
 _BUSY_FIELDS = ("rows", "sessions", "mail", "turns")
 _QUIET_FIELDS = (
-    "links",
+    "session_links",
     "requests",
     "snoozes",
     "queues",
@@ -239,7 +239,7 @@ class Roster:
         # If several registry entries name one terminal, the first is its agent.
         is_terminals_agent = row and not self.find_in_terminal(row.id)
         agent_id = agent_keys.make_terminal_agent_id(row.id) if row and is_terminals_agent else key
-        link = fleet.links.get(key, NO_LINK) if is_local else NO_LINK
+        link = fleet.session_links.get(key, NO_LINK) if is_local else NO_LINK
         host = fleet.host if entry is NO_ENTRY else entry.host
         is_user = key == fleet.operator
         mail = fleet.get_mail(key)

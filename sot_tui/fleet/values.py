@@ -495,6 +495,7 @@ class Absence(NamedTuple):
     registry_entries="agents",
     planned_tasks="planned",
     allowed_request_ids="allowed",
+    session_links="links",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -534,7 +535,7 @@ class Fleet(NamedTuple):
     """
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
-    links: Mapping[str, HandleSessionLink] = MappingProxyType({})
+    session_links: Mapping[str, HandleSessionLink] = MappingProxyType({})
     """The session and process linked to each handle."""
     requests: Mapping[str, PendingAgentRequest] = MappingProxyType({})
     """Pending requests by id, oldest first."""

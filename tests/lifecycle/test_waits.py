@@ -140,7 +140,7 @@ def test_declared_wait_needs_the_user_once_nothing_in_its_list_can_move(fleet, c
 
 
 def test_wait_that_the_user_has_answered_with_a_prompt_is_over_although_the_registry_keeps_it():
-    fleet = make_night(**WAITS, links={"tax": HandleSessionLink(answered_wait="for the refunds task")})
+    fleet = make_night(**WAITS, session_links={"tax": HandleSessionLink(answered_wait="for the refunds task")})
     assert read(fleet)[1].cause is Cause.PASSED
 
 

@@ -143,8 +143,8 @@ class SessionWatcher:
                     scan_done.set()
                 by_line = session_matching.match_sessions_to_agents(core.fleet, sessions, linked, core.home.clock.now())
                 has_changed = by_line != core.fleet.sessions
-                if has_changed or linked != core.fleet.links:
-                    core.update_fleet(sessions=by_line, links=linked)
+                if has_changed or linked != core.fleet.session_links:
+                    core.update_fleet(sessions=by_line, session_links=linked)
                 self._server_channel.sync_with_open_requests(requests)
                 await self._sync_plans(sessions)
                 if self._scanner.error:
@@ -278,7 +278,7 @@ class SessionWatcher:
         get.
         """
         pids = {session.pid for session in sessions}
-        pids |= {link.pid for link in self._core.fleet.links.values() if not link.gone}
+        pids |= {link.pid for link in self._core.fleet.session_links.values() if not link.gone}
         is_watching_exits = self._exits.set_watched_pids(pids - {0})
         previous_pauses = self._idle_pauses
         self._idle_pauses = 1

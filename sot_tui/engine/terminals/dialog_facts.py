@@ -45,7 +45,9 @@ def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent
         for handle in waited
         if handle in fleet.registry_entries and fleet.registry_entries[handle].fact == "dialog"
     }
-    if fleet.registry.status is not RegistryReadStatus.PRESENT or not (fleet.rows or fleet.sessions or fleet.links):
+    if fleet.registry.status is not RegistryReadStatus.PRESENT or not (
+        fleet.rows or fleet.sessions or fleet.session_links
+    ):
         return missing
     for agent in get_roster(fleet):
         entry = agent.entry

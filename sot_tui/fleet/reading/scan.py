@@ -179,7 +179,7 @@ def _join_terminals_with_files(
 
     # Join them. The terminals come first, because each later step looks them up.
     fleet = fleet._replace(
-        rows={terminal.id: terminal for terminal in terminals or ()}, links=links, service_failures=faults
+        rows={terminal.id: terminal for terminal in terminals or ()}, session_links=links, service_failures=faults
     )
     fleet = fleet._replace(sessions=session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now()))
     fleet = fleet._replace(mail={**fleet.mail, **_read_mail_of_terminals(home, fleet)})
@@ -286,7 +286,7 @@ def add_external_agents_to_startup_snapshot(
     except (SotError, OSError):
         return None
     matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
-    return fleet._replace(sessions=MappingProxyType(matched), links=MappingProxyType(links))
+    return fleet._replace(sessions=MappingProxyType(matched), session_links=MappingProxyType(links))
 
 
 def fetch_terminals_from_daemon(

@@ -177,7 +177,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     rows=mapping(ROW),
     mail_notice_failures=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
-    links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
+    session_links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     git=mapping(GIT),
     pull_requests=mapping(

@@ -63,7 +63,7 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
     per_agent = {
         "registry_entries",
         "mail",
-        "links",
+        "session_links",
         "rows",
         "sessions",
         "requests",

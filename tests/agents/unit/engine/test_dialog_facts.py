@@ -35,7 +35,7 @@ DIALOGS = {
     "closed": (with_session("working"), ["resumed"]),
     "closed by an end": (in_terminal("dialog", make_row("", phase="stopped")), ["resumed"]),
     "closed by an exit": (
-        make_fleet(make_entry(fact="dialog"), links={"h": HandleSessionLink(gone=True)}),
+        make_fleet(make_entry(fact="dialog"), session_links={"h": HandleSessionLink(gone=True)}),
         ["resumed"],
     ),
     "perhaps still open": (with_session("working", unsure=True), []),

@@ -114,7 +114,9 @@ NEEDS = {
     ),
     "a question after a closed one": (
         make_fleet(
-            make_entry(question="And now?"), sessions={"h": session()}, links={"h": HandleSessionLink(asked="Which?")}
+            make_entry(question="And now?"),
+            sessions={"h": session()},
+            session_links={"h": HandleSessionLink(asked="Which?")},
         ),
         "BLOCKED",
     ),

@@ -24,7 +24,7 @@ WAITS = {
     "done, with mail to read": (make_fleet(make_row("done")), True, None),
     "done, with prompts queued": (make_fleet(make_row("done"), queues={"row:r": PromptQueue(PROMPTS)}), False, None),
     "ended": (make_fleet(make_row(phase="stopped")), False, "ended"),
-    "exited": (make_fleet(make_entry(waiting="CI"), links={"h": HandleSessionLink(gone=True)}), False, "ended"),
+    "exited": (make_fleet(make_entry(waiting="CI"), session_links={"h": HandleSessionLink(gone=True)}), False, "ended"),
     "failed": (make_fleet(make_row("error")), False, "failed"),
     "failed, with a retry": (make_fleet(make_row("error"), queues=CONTINUING), False, None),
 }

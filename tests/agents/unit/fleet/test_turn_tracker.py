@@ -175,7 +175,7 @@ def test_end_is_reported_once_even_if_the_registry_learns_of_it_later():
     entry = make_entry(last_seen=stamp(1))
     gone = {"h": HandleSessionLink(gone=True)}
     tracker = TurnTracker(make_fleet(entry, sessions={"h": session()}), NOW, ())
-    events = tracker.update(make_fleet(entry, links=gone), NOW + 2)
+    events = tracker.update(make_fleet(entry, session_links=gone), NOW + 2)
     assert [event.state for event in events if event.kind is Turn.CHANGED] == [State.ENDED]
 
 
