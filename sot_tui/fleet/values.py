@@ -496,6 +496,7 @@ class Absence(NamedTuple):
     planned_tasks="planned",
     allowed_request_ids="allowed",
     session_links="links",
+    is_away="away",
 )
 class Fleet(NamedTuple):
     """An immutable snapshot of everything the dashboard shows. `engine.fleet_events` builds each new revision."""
@@ -539,7 +540,7 @@ class Fleet(NamedTuple):
     """The session and process linked to each handle."""
     requests: Mapping[str, PendingAgentRequest] = MappingProxyType({})
     """Pending requests by id, oldest first."""
-    away: bool = False
+    is_away: bool = False
     """Away mode is on, so hooks that hide their dialog wait for an answer from the dashboard."""
     last_lock_removal: RegistryLockRemoval | None = None
     """Who cleared the last dead lock that this engine saw."""

@@ -85,7 +85,7 @@ def iter_codex_dialog_dedup_keys(fleet: Fleet, now: float) -> Iterator[tuple[str
             for request in agent.requests[:1]:
                 if request.channel == SERVER:
                     lasting_key = f"{engine_pushes.NEED}:request:{request.id}"
-                    is_due = fleet.away or now - request.since >= DIALOG_DELAY_SECS
+                    is_due = fleet.is_away or now - request.since >= DIALOG_DELAY_SECS
                     yield _make_push_dedup_key(key, agent, need, now), lasting_key, is_due
 
 

@@ -47,11 +47,11 @@ NIGHT = Absence(NOW - 30000, NOW)
 async def test_absence_survives_a_restart_and_is_not_replaced_by_a_minute_in_which_nothing_finished(engine):
     async def wait(secs, *, away):
         engine.clock.advance(secs)
-        engine.core.update_fleet(away=away, event_count=engine.core.fleet.event_count + 1)
+        engine.core.update_fleet(is_away=away, event_count=engine.core.fleet.event_count + 1)
         await settle()
         return engine.core.fleet.absence
 
-    engine.show(away=True)
+    engine.show(is_away=True)
     await engine.core.run_rounds(AbsenceTracker(engine.core), 1, LONG_ABSENCE_SECS)
     service = asyncio.create_task(AbsenceTracker(engine.core).run(lambda: None))
     try:

@@ -55,7 +55,7 @@ def add_passed_task(fleet):
 
 
 def test_turn_that_finished_before_away_mode_began_keeps_its_own_push():
-    assert push((make_fleet(away=True, absence=Absence(NOW)), NOW)) == ["Check passed. Done."]
+    assert push((make_fleet(is_away=True, absence=Absence(NOW)), NOW)) == ["Check passed. Done."]
 
 
 def test_away_mode_makes_one_summary_after_a_quiet_minute_and_no_push_later():

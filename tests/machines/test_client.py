@@ -57,7 +57,7 @@ async def test_client_with_a_cut_link_keeps_the_agents_refuses_commands_and_reco
         atlas.reconnect()
         client.reconnect_now()
         await eventually(lambda: client.status.is_connected)
-        assert not client.fleet.away
+        assert not client.fleet.is_away
         assert client.fleet.role is EngineRole.HOST
         assert ConnectionState.LOST in states
         assert states[-1] is ConnectionState.CONNECTED

@@ -79,7 +79,7 @@ async def test_notice_follows_a_cut_off_command_if_the_machine_stays_away(
         client.reconnect_now()
         await eventually(lambda: notices)
         assert [(notice.ran, words in notice.text) for notice in notices] == [(ran, True)]
-        assert client.fleet.away is (lost == "reply")
+        assert client.fleet.is_away is (lost == "reply")
 
 
 @LOSSES

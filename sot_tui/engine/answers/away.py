@@ -19,7 +19,7 @@ BACK_MESSAGE = "you are back: every agent shows its dialogs in its terminal"
 async def load_away_mode(core: EngineCore) -> None:
     """Read from disk whether the user has turned on away mode, and update the engine's state to match."""
     core.update_fleet(
-        away=await core.run_in_thread("storage", lambda: os.path.exists(paths.away_marker_path(core.environ)))
+        is_away=await core.run_in_thread("storage", lambda: os.path.exists(paths.away_marker_path(core.environ)))
     )
 
 
@@ -39,5 +39,5 @@ async def set_away_mode(core: EngineCore, *, away: bool) -> CommandOutcome:
         return CommandOutcome(
             succeeded=False, message=f"{paths.away_marker_path(core.environ)} could not be written: {error.strerror}"
         )
-    core.update_fleet(away=away)
+    core.update_fleet(is_away=away)
     return CommandOutcome(succeeded=True, message=AWAY_MESSAGE if away else BACK_MESSAGE)

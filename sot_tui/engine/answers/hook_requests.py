@@ -98,7 +98,7 @@ class HookRequestHandler:
         if form is None:
             return
         # A hidden dialog opens only after the hook has exited. A user who is present is left to answer it there.
-        if is_hidden and not shows_dialog and not self._core.fleet.away:
+        if is_hidden and not shows_dialog and not self._core.fleet.is_away:
             return
         session = await self._find_session_that_ran_hook(pid, agent, event.session_id)
         if session is None or self._open_counts[session.pid] >= MAX_REQUESTS_PER_AGENT:
@@ -215,7 +215,7 @@ class _HookRequest:
             Some dialogs stay hidden while the hook runs. Their hook keeps waiting only if the user is in away mode and
             the request has options that can be chosen remotely.
             """
-            return self._message.is_field_true("hidden") and not (core.fleet.away and self.has_answer_options)
+            return self._message.is_field_true("hidden") and not (core.fleet.is_away and self.has_answer_options)
 
         if should_let_hook_exit_unanswered():
             return False

@@ -50,14 +50,16 @@ class AbsenceTracker:
         await core.get(CheckStore).load()
         saved = await core.run_in_thread("storage", partial(self._file.read_or_default, _parse, (0.0, Absence())))
         (self._left_at, self._last) = saved
-        was_away = core.fleet.away
+        was_away = core.fleet.is_away
         unsubscribe = core.subscribe_to_changes(self._changed.set)
         try:
             while True:
                 self._changed.clear()
                 fleet = core.fleet
-                self._update(is_gone=fleet.away or not self._has_dashboard, has_said_so=fleet.away and not was_away)
-                was_away = fleet.away
+                self._update(
+                    is_gone=fleet.is_away or not self._has_dashboard, has_said_so=fleet.is_away and not was_away
+                )
+                was_away = fleet.is_away
                 current = Absence(self._left_at) if self._left_at else self._last
                 if current != fleet.absence and has_tasks(fleet):
                     core.update_fleet(absence=current)

@@ -53,7 +53,7 @@ class CheckPushes:
             if task.is_under_way:
                 continue
             key = f"{FINISHED}:check:{agent.id}:{check.finished_at:.3f}"
-            is_in_summary = fleet.away and check.finished_at >= int(fleet.absence.since)
+            is_in_summary = fleet.is_away and check.finished_at >= int(fleet.absence.since)
             if is_in_summary:
                 state = _mark_as_pushed(state, [key])
             elif (
@@ -64,7 +64,7 @@ class CheckPushes:
                 body = _describe_result(check, task, get_headline(agent, now) or agent.status(now).summary)
                 title = text.strip_markdown(labels.build_agent_label(fleet, agent, marks()).name_and_title)
                 state = self._add(state, key, title, body, now)
-        return self._queue_summary(state, fleet, now) if fleet.away and not fleet.absence.until else state
+        return self._queue_summary(state, fleet, now) if fleet.is_away and not fleet.absence.until else state
 
     def _queue_summary(self, state: PushQueueState, fleet: Fleet, now: float) -> PushQueueState:
         """Queue one push for all results of the absence, once no more are to come and some have not been pushed."""

@@ -83,7 +83,7 @@ def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     It must if agents depend on it, if merges, tasks, prompts or checks wait, or if away mode needs it for pushes.
     """
     return (
-        fleet.away
+        fleet.is_away
         or bool(fleet.planned_tasks)
         or bool(fleet.hand_overs)
         or any(row.last_session for row in fleet.rows.values())  # a prompt can resume it
@@ -112,7 +112,7 @@ def _describe_what_goes_on(fleet: Fleet, now: float) -> str:
         return ". ".join(parts)
     if _has_work_for_other_terminals(fleet, now):
         return "Queued prompts and checks go on"
-    return "Away mode stays on" if fleet.away else _describe_running_agents(0)
+    return "Away mode stays on" if fleet.is_away else _describe_running_agents(0)
 
 
 def _describe_what_stops(fleet: Fleet, now: float) -> str:
@@ -125,7 +125,7 @@ def _describe_what_stops(fleet: Fleet, now: float) -> str:
         return 'The merge queue is paused until you open sot-tui again, as on_leave is "never"'
     if not running and _has_work_for_other_terminals(fleet, now):
         return 'Queued prompts and checks wait until you open sot-tui, as on_leave is "never"'
-    if fleet.away:
+    if fleet.is_away:
         return f'{status}, but on_leave is "never": no push has buttons until you open sot-tui again'
     if count_external_agents_needing_daemon(fleet, now):
         return f"{status}, but no message can be sent until you open sot-tui again"

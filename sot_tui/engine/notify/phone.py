@@ -139,7 +139,7 @@ class PhoneButtonService:
             # A recent question from an offline agent is still pushed, but gets new buttons only once they work.
             is_recent = now - request.since < engine_pushes.MAX_AGE_SECS and not (agent.host and tapped)
             return 0.0 if is_recent or agent.is_live(now) else None
-        if fleet.away or request.channel == KEYS:
+        if fleet.is_away or request.channel == KEYS:
             return 0.0
         return max(0.0, request.since + unhooked_needs.DIALOG_DELAY_SECS - now)
 
@@ -154,7 +154,7 @@ class PhoneButtonService:
         while True:
             self._changed.clear()
             await self._requests.refresh(
-                SETTLE_SECS if self._core.fleet.away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS
+                SETTLE_SECS if self._core.fleet.is_away and not self._missed else unhooked_needs.DIALOG_DELAY_SECS
             )
             waiting = self._collect_pending_requests()
             pushed = self._offers.get_already_pushed_request_keys()

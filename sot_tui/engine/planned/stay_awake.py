@@ -96,7 +96,7 @@ class SleepGuard:
             self._worked_at = clock.monotonic()
         elif self._worked_at is not None and clock.monotonic() > self._worked_at + LINGER_SECS:
             self._worked_at = None
-        return self._worked_at is not None or (fleet.away and self._is_mac)
+        return self._worked_at is not None or (fleet.is_away and self._is_mac)
 
     async def _run_while_needed(self, command: tuple[str, ...], mark_healthy: Callable[[], None]) -> None:
         null = subprocess.DEVNULL

@@ -225,7 +225,7 @@ class SessionWatcher:
             missing_steps.annotate_with_missing_setup_step(home, environ, session)
             for session in self._scanner.scan_sessions()
         ]
-        self._watched = self._turns.mark_focused_turns_seen(sessions, away=fleet.away) if fleet.is_host else []
+        self._watched = self._turns.mark_focused_turns_seen(sessions, away=fleet.is_away) if fleet.is_host else []
         sessions = [session._replace(unseen=False) if session in self._watched else session for session in sessions]
         if fleet.is_host:
             by_row = {

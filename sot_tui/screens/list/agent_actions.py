@@ -89,7 +89,7 @@ class AgentActions(ActionGroup):
     @in_worker("away")
     async def action_away(self) -> None:
         """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
-        command = SetAwayMode(not self.window_state.fleet.away)
+        command = SetAwayMode(not self.window_state.fleet.is_away)
         local, *others = self.window_state.machines.values()
         self.window_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))

@@ -301,7 +301,7 @@ def format_read_only_or_away_banner(fleet: Fleet) -> Content:
         return show.make_sanitized_content(fleet.read_only_reason)
     return (
         show.fill_markup_template("You are [b]away[/]. Press [b]$key[/] when you are back", key=key_label_for("away"))
-        if fleet.away
+        if fleet.is_away
         else Content("")
     )
 

@@ -104,7 +104,7 @@ async def test_hostile_request_text_is_displayed_and_not_interpreted():
 
 @pytest.mark.parametrize("away", [False, True])
 async def test_away_key_toggles_away_mode(away):
-    async with open_fleet((80, 24), asking()._replace(away=away), "A") as pilot:
+    async with open_fleet((80, 24), asking()._replace(is_away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
         assert pilot.app.window_state.client.commands_of_type(SetAwayMode) == [SetAwayMode(not away)]

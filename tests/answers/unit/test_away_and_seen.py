@@ -32,15 +32,15 @@ def fail_with_full_disk(*_):
 async def test_away_mode_survives_a_restart(core):
     for is_away in (True, False):
         assert (await away.set_away_mode(core, away=is_away)).succeeded
-        assert core.fleet.away is is_away
+        assert core.fleet.is_away is is_away
         await away.load_away_mode(core)
-        assert core.fleet.away is is_away
+        assert core.fleet.is_away is is_away
 
 
 async def test_away_mode_stays_off_if_it_cannot_be_saved(core, tmp_path):
     (tmp_path / "state").touch()
     assert not (await away.set_away_mode(core, away=True)).succeeded
-    assert not core.fleet.away
+    assert not core.fleet.is_away
 
 
 @pytest.fixture

@@ -206,10 +206,10 @@ async def test_repeated_or_excess_hooks_are_released(agent, monkeypatch):
 @pytest.mark.guard
 async def test_hook_that_hides_its_dialog_is_released_when_the_user_is_back(agent, core):
     agent.session = agent.session._replace(agent="codex")
-    core.update_fleet(away=True)
+    core.update_fleet(is_away=True)
     hook = await agent.ask(hidden=True)
     assert len(agent.listed) == 1
-    core.update_fleet(away=False)
+    core.update_fleet(is_away=False)
     await core.advance()
     assert hook.task.done()
     assert (await agent.ask(hidden=True)).task.done()
@@ -218,10 +218,10 @@ async def test_hook_that_hides_its_dialog_is_released_when_the_user_is_back(agen
 
 @pytest.mark.guard
 async def test_answer_still_counts_if_the_user_is_back_before_the_hook_confirms(agent, core):
-    core.update_fleet(away=True)
+    core.update_fleet(is_away=True)
     hook = await agent.ask(hidden=True)
     answering = await agent.answer()
-    core.update_fleet(away=False)
+    core.update_fleet(is_away=False)
     await core.advance()
     hook.reader.feed_data(ANSWER_CONFIRMED)
     await core.advance()
@@ -231,7 +231,7 @@ async def test_answer_still_counts_if_the_user_is_back_before_the_hook_confirms(
 @pytest.mark.guard
 @pytest.mark.parametrize("end", ["works on", "exits", "has run the tool", "asks anew", "ends the call"])
 async def test_form_that_only_its_terminal_can_answer_is_listed_until_the_dialog_ends(agent, core, end):
-    core.update_fleet(away=True)
+    core.update_fleet(is_away=True)
     signal = mail_signals.get_mail_signal_file(core.home, core.environ, SESSION_ID)
     signal.create(SESSION.pid)
     signal.create_flag_file("c0ffee")

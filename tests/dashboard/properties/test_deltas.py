@@ -190,7 +190,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
             part=st.none() | st.builds(CombinedRequestPart, TEXT, TEXT, TEXT, NUMBER, COUNT),
         )
     ),
-    away=st.booleans(),
+    is_away=st.booleans(),
     merges=mapping(
         st.builds(MergeQueueEntry, TEXT, TEXT, TEXT, TEXT, TEXT, state=st.sampled_from(MergeState), since=NUMBER)
     ),

@@ -38,7 +38,7 @@ async def test_machine_is_kept_awake_while_a_task_waits_and_a_little_longer(engi
         await engine.plan(removed=[stored.task.id for stored in engine.on_disk.tasks])
         engine.clock.advance(stay_awake.LINGER_SECS - 1)
     assert needs == [True, True, False]
-    engine.show(away=True)
+    engine.show(is_away=True)
     assert stay_awake.SleepGuard(engine.core, is_mac=True)._is_needed()
 
 

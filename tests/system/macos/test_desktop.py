@@ -93,18 +93,18 @@ def test_keys_chosen_by_the_user_override_ctrl_backslash(monkeypatch):
 
 async def test_caffeinate_ends_with_away_mode_and_a_failure_is_reported(install, tmp_path):
     install("caffeinate", 'echo "$$ $*" > "$0.new"; mv "$0.new" "$0.got"; exec sleep 300')
-    core = EngineCore(get_current_comm_home(), os.environ, Fleet(away=True))
+    core = EngineCore(get_current_comm_home(), os.environ, Fleet(is_away=True))
     back = asyncio.Event()
-    task = asyncio.create_task(stay_awake.SleepGuard(core, is_mac=True).run(lambda: core.fleet.away or back.set()))
+    task = asyncio.create_task(stay_awake.SleepGuard(core, is_mac=True).run(lambda: core.fleet.is_away or back.set()))
     await eventually((tmp_path / "caffeinate.got").exists, "caffeinate runs")
     pid, *arguments = (tmp_path / "caffeinate.got").read_text().split()
     assert arguments == ["-i", "-w", str(os.getpid())]
-    core.update_fleet(away=False)
+    core.update_fleet(is_away=False)
     await back.wait()
     with pytest.raises(ProcessLookupError):
         os.kill(int(pid), 0)
     install("caffeinate", "exit 4")
-    core.update_fleet(away=True)
+    core.update_fleet(is_away=True)
     while not task.done():
         core.update_fleet(event_count=core.fleet.event_count + 1)
         await asyncio.sleep(0.02)

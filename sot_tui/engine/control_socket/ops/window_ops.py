@@ -112,7 +112,7 @@ async def get_agent_requests_awaiting_user(context: OpContext, request: OpReques
             if batch and chars_left < 0:
                 break
             batch.append(need)
-    return OpReply({"needs": batch, "more": chars_left < 0, "away": context.client.fleet.away})
+    return OpReply({"needs": batch, "more": chars_left < 0, "away": context.client.fleet.is_away})
 
 
 async def _wait_until_user_is_live(context: OpContext) -> None:

@@ -336,8 +336,8 @@ async def test_updates_wait_until_a_suspended_window_continues(comm_home, pool, 
             await at.engine.run_command(SetAwayMode(away=True))
             looks.clear()
             await eventually(lambda: len(looks) > 2, "further looks")
-            assert not at.client.fleet.away
-        await eventually(lambda: at.client.fleet.away, "the change")
+            assert not at.client.fleet.is_away
+        await eventually(lambda: at.client.fleet.is_away, "the change")
 
 
 @pytest.mark.slow
@@ -437,4 +437,4 @@ async def test_refused_caller_is_named_in_the_log_and_nothing_is_done(comm_home)
             if line.topic is EventTopic.WIRE and not line.succeeded
         )
         assert str(os.getpid()) in line.text
-        assert not engine.fleet.away
+        assert not engine.fleet.is_away

@@ -305,10 +305,10 @@ async def test_daemon_started_for_the_rows_ends_a_while_after_the_last_one(comm_
         waiting = asyncio.create_task(stop_when_idle(engine, told, 0.3))
         await asyncio.sleep(0.6)
         assert not told.is_set()
-        engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")}, away=True)
+        engine.core.fleet = engine.fleet._replace(rows={"a": ROW._replace(phase="ended_no_respawn")}, is_away=True)
         await asyncio.sleep(0.6)
         assert not told.is_set()
-        engine.core.fleet = engine.fleet._replace(away=False)
+        engine.core.fleet = engine.fleet._replace(is_away=False)
         await eventually(told.is_set, "nobody needs it")
         await waiting
 

@@ -73,7 +73,7 @@ async def test_work_that_arrives_while_the_engine_stops_gets_a_daemon(home, monk
     stop_engine = Engine.__aexit__
 
     async def take_last_request(engine, *error):
-        engine.core.update_fleet(away=True)
+        engine.core.update_fleet(is_away=True)
         await stop_engine(engine, *error)
 
     monkeypatch.setattr(Engine, "__aexit__", take_last_request)

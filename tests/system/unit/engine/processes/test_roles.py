@@ -91,7 +91,7 @@ async def test_idle_daemon_stays_while_it_is_needed(home, monkeypatch, need):
     loop = SimpleNamespace(time=home.clock.monotonic)
     monkeypatch.setattr(foreground, "asyncio", SimpleNamespace(sleep=sleep, get_running_loop=lambda: loop))
     core = SimpleNamespace(home=home, get=lambda _: SimpleNamespace(is_running=need == "base check"))
-    engine = SimpleNamespace(windows=int(need == "window"), fleet=Fleet(away=need == "away"), core=core)
+    engine = SimpleNamespace(windows=int(need == "window"), fleet=Fleet(is_away=need == "away"), core=core)
     stop = asyncio.Event()
     await asyncio.gather(foreground.stop_when_idle(engine, stop), return_exceptions=True)
     assert stop.is_set() == (need is None)
