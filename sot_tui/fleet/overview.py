@@ -144,19 +144,19 @@ class AgentListEntry(NamedTuple):
     """The entry is a finished task: at rest, with work that is checked or not merged yet."""
     check: WorkCheck | None = None
     """The check of the agent's last turn."""
-    task: TaskStatus | None = None
+    task_status: TaskStatus | None = None
     """The phase of the agent's task; None if the agent has no work that could land."""
 
     @property
     def awaits_decision(self) -> bool:
         """Whether it is a task whose move is the user's, and which they have neither accepted nor put aside."""
-        is_users_move = self.task is not None and self.task.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW}
+        is_users_move = self.task_status is not None and self.task_status.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW}
         return is_users_move and self.sort_key.section <= AgentListSection.REVIEW
 
     @property
     def is_blocked(self) -> bool:
         """Whether it is a task that cannot land as it is."""
-        return self.task is not None and self.task.is_blocked
+        return self.task_status is not None and self.task_status.is_blocked
 
     @property
     def has_page(self) -> bool:
@@ -305,7 +305,7 @@ def build_agent_list_entry(
         follows=follows,
         has_result=can_have_result and _has_result(task, State.ENDED if is_left_with_decision else state, check),
         check=check,
-        task=task,
+        task_status=task,
     )
     needed_since = need.since if need and need.since else 0.0
     return entry._replace(sort_key=_build_sort_key(fleet, entry, name, needed_since, now))
@@ -315,7 +315,7 @@ def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since
     """Return an entry's position in the list. `name` is the agent's unique name on its own machine."""
     agent = entry.agent
     why = entry.why
-    task = entry.task
+    task = entry.task_status
     check = entry.check
     phase = task.phase if task else None
     result_section = _find_section_of_result(agent, phase, why, check) if entry.has_result else None
@@ -354,7 +354,7 @@ def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since
 
 def _is_busy(entry: AgentListEntry) -> bool:
     """Return whether an agent is working, is being checked, or has just started and is about to get a task."""
-    if entry.task and entry.task.phase in {Phase.WORKING, Phase.CHECKING}:
+    if entry.task_status and entry.task_status.phase in {Phase.WORKING, Phase.CHECKING}:
         return True
     if entry.state in _BUSY and not entry.has_result:
         return True

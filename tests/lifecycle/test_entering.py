@@ -13,7 +13,7 @@ async def test_engine_is_told_once_when_the_user_enters_a_task(way):
     async with open_scene({"tax": "* rounding"}) as opened:
         engine = opened.engine
         engine.show(engine.fleet._replace(started_tasks={"row:tax": StartedTask("task:tax")}))
-        await opened.until(lambda: opened.nav.selected_entry and opened.nav.selected_entry.task)
+        await opened.until(lambda: opened.nav.selected_entry and opened.nav.selected_entry.task_status)
         await (press(opened, "enter") if way == "key" else opened.pilot.click(TerminalView))
         await opened.until(lambda: engine.commands_of_type(EnterTask))
         assert engine.commands_of_type(EnterTask) == [EnterTask("tax")]

@@ -36,7 +36,7 @@ async def plan_both(opened):
 
 def list_phases(opened):
     lines = map(opened.app.window_state.find_agent_list_entry, "ab")
-    return [line.task and line.task.phase for line in lines]
+    return [line.task_status and line.task_status.phase for line in lines]
 
 
 async def test_marked_tasks_go_out_as_one_request_that_is_corrected_and_withdrawn(two_tasks, github, comm_home):

@@ -81,12 +81,12 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
     for entry in sorted(entries, key=lambda entry: entry.agent.started is None):
         agent = entry.agent
         is_in_worktree = os.path.isfile(f"{entry.folder}/.git")
-        if entry.task is None or agent.planned or entry.folder in folders or not is_in_worktree:
+        if entry.task_status is None or agent.planned or entry.folder in folders or not is_in_worktree:
             continue
         folders.add(entry.folder)
         finished_at = agent.check.finished_at if agent.check else 0.0
-        outcome = _OUTCOME_OF_PHASE.get(entry.task.phase, STILL_OPEN)
-        if entry.task.phase is Phase.ACCEPTED and entry.check and entry.check.state is CheckState.NO_CHANGES:
+        outcome = _OUTCOME_OF_PHASE.get(entry.task_status.phase, STILL_OPEN)
+        if entry.task_status.phase is Phase.ACCEPTED and entry.check and entry.check.state is CheckState.NO_CHANGES:
             outcome = NO_CHANGE
         tasks[agent.task_id] = PastTask(
             title=entry.title,
@@ -94,7 +94,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
             folder=entry.folder,
             outcome=outcome,
             began_at=agent.started.planned_at if agent.started else 0.0,
-            changed_at=_allow_for_decision(fleet, agent.task_id, finished_at or entry.task.since or now),
+            changed_at=_allow_for_decision(fleet, agent.task_id, finished_at or entry.task_status.since or now),
             agent=agent.id,
             cost=read_cost(agent),
         )

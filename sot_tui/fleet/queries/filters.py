@@ -99,7 +99,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         agent.host,
         agent.repo,
         entry.mark.note,
-        describe_check(check, entry.task),
+        describe_check(check, entry.task_status),
         check.summary if check else "",
     )
     return any(term.text in text.casefold() for text in texts)

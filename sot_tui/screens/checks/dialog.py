@@ -88,7 +88,7 @@ class CheckDialog(Dialog[bool]):
         # The output of an earlier check is not shown as that of the current one.
         output = self._output if check == self._output_of or self._output.error else CheckOutput()
         # This dialog is about the check alone. The phase matters only because a rejected task has no landing ahead.
-        task = line.task if line and is_rejected(line) else None
+        task = line.task_status if line and is_rejected(line) else None
         state = describe_check(check, task)
         if state and check and check.is_final and check.tries > 1:
             state += f" in try {check.attempt} of {check.tries}"

@@ -39,8 +39,8 @@ def format_check_badge(line: AgentListEntry, now: float) -> StyledTextSpan | Non
     if check.state is CheckState.AFTER_TURN and (line.why or check.attempt == 1):
         return None  # a question, an error or the title needs the room
     # A result keeps its word when main moves. Its page says that the landing checks it again.
-    words = describe_check(check._replace(has_base_moved=False), line.task)
-    if check.state is CheckState.NO_CHANGES and line.task and line.task.phase is Phase.ACCEPTED:
+    words = describe_check(check._replace(has_base_moved=False), line.task_status)
+    if check.state is CheckState.NO_CHANGES and line.task_status and line.task_status.phase is Phase.ACCEPTED:
         words = Cause.NO_CHANGES.value
     if not words:
         return None
@@ -49,7 +49,7 @@ def format_check_badge(line: AgentListEntry, now: float) -> StyledTextSpan | Non
     words = _SHORT.get(words, words).removeprefix("passed · ")
     words = re.sub(r"^\d+ tests? changed", "tests changed", words)
     words = re.sub(r" changes? untested", " untested", words)
-    if needs_a_look(check, line.task):
+    if needs_a_look(check, line.task_status):
         return StyledTextSpan(f" {words}", "warn")
     return StyledTextSpan(f" {words}", "done" if check.state is CheckState.PASSED else "second")
 
@@ -57,26 +57,28 @@ def format_check_badge(line: AgentListEntry, now: float) -> StyledTextSpan | Non
 def format_check_summary(line: AgentListEntry, now: float) -> str:
     """Return what to show in place of the agent's answer, or ""."""
     check = get_current_check(line.agent, now)
-    if not check or not needs_a_look(check, line.task) or line.why not in {None, AttentionReason.DONE}:
+    if not check or not needs_a_look(check, line.task_status) or line.why not in {None, AttentionReason.DONE}:
         return ""
-    has_problem = line.task is not None and line.task.cause in RESULT_PROBLEMS
-    return explain_check(check, line.task) if has_problem or check.state is not CheckState.NOT_RUN else ""
+    has_problem = line.task_status is not None and line.task_status.cause in RESULT_PROBLEMS
+    return explain_check(check, line.task_status) if has_problem or check.state is not CheckState.NOT_RUN else ""
 
 
 @cache_last_result
 def describe_unchecked_tasks(agents: AgentListSnapshot) -> str:
     """Say why checks could not run, or return "". The cause is usually the project's, so it is told only once."""
     lines = [line for line in agents.entries.values() if _waits_unchecked(line)]
-    if not (lines and lines[0].task):
+    if not (lines and lines[0].task_status):
         return ""
-    reason = lines[0].task.detail
-    count = sum(line.task is not None and line.task.detail == reason for line in lines)
+    reason = lines[0].task_status.detail
+    count = sum(line.task_status is not None and line.task_status.detail == reason for line in lines)
     subject = f"{count} tasks" if count > 1 else lines[0].caption
     return f"{subject} could not be checked. {reason}"
 
 
 def _waits_unchecked(line: AgentListEntry) -> bool:
-    if not (line.task and line.task.cause is Cause.NOT_CHECKED and line.task.detail and line.check):
+    if not (
+        line.task_status and line.task_status.cause is Cause.NOT_CHECKED and line.task_status.detail and line.check
+    ):
         return False
     # In the main checkout, every edit of the user's own makes the result lapse.
     return line.check.repository != f"{line.folder}/.git"
@@ -85,14 +87,14 @@ def _waits_unchecked(line: AgentListEntry) -> bool:
 def is_told_by_check(line: AgentListEntry, now: float) -> bool:
     """Return whether a line omits the answer: its state says how its check went, and its page has the rest."""
     check = get_current_check(line.agent, now) if line.has_result else None
-    if check is None or line.task is None or line.agent.pull_request.pull:
+    if check is None or line.task_status is None or line.agent.pull_request.pull:
         return False
-    return line.task.phase in {Phase.CHECKING, Phase.TO_REVIEW, Phase.ACCEPTED, Phase.REJECTED}
+    return line.task_status.phase in {Phase.CHECKING, Phase.TO_REVIEW, Phase.ACCEPTED, Phase.REJECTED}
 
 
 def format_headline(line: AgentListEntry, now: float) -> str:
     """Return what a task has reported, until the user has decided on it. Otherwise return ""."""
-    is_undecided = line.task is not None and line.task.phase in {Phase.CHECKING, Phase.TO_REVIEW}
+    is_undecided = line.task_status is not None and line.task_status.phase in {Phase.CHECKING, Phase.TO_REVIEW}
     return (get_headline(line.agent, now) or "") if is_undecided else ""
 
 
@@ -100,4 +102,4 @@ def prefers_pull_request(line: AgentListEntry, now: float) -> bool:
     """Return whether the feedback key is about the agent's pull request, and not about its local check."""
     pull = line.agent.pull_request.pull
     check = get_current_check(line.agent, now)
-    return bool(pull and pull.is_open and (pull.new_feedback or not (check and needs_a_look(check, line.task))))
+    return bool(pull and pull.is_open and (pull.new_feedback or not (check and needs_a_look(check, line.task_status))))

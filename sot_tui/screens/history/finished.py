@@ -140,7 +140,7 @@ class FinishedWorkScreen(HistoryBrowser):
         if task is None:
             return " · ".join(filter(None, (item.turns[0].summary, item.turns[0].branch)))
         line = self.window_state.find_agent_list_entry(task.agent) if task.agent else None
-        reason = line.task.reason if line and line.task and task.outcome == STILL_OPEN else ""
+        reason = line.task_status.reason if line and line.task_status and task.outcome == STILL_OPEN else ""
         cost = f"${task.cost:,.2f}" if task.cost else ""
         return " · ".join(filter(None, (task.outcome.capitalize(), cost, reason)))
 

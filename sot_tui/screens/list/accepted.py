@@ -35,11 +35,11 @@ def find_work_to_accept(state: WindowState, line: AgentListEntry) -> GitStatus |
 
 
 def is_accepted(line: AgentListEntry) -> bool:
-    return line.task is not None and line.task.phase is Phase.ACCEPTED
+    return line.task_status is not None and line.task_status.phase is Phase.ACCEPTED
 
 
 def is_rejected(line: AgentListEntry | None) -> bool:
-    return line is not None and line.task is not None and line.task.phase is Phase.REJECTED
+    return line is not None and line.task_status is not None and line.task_status.phase is Phase.REJECTED
 
 
 def has_nothing_to_merge(line: AgentListEntry) -> bool:

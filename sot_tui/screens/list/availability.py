@@ -118,7 +118,7 @@ class ActionAvailability:
         if line is None or selection.marked_entries or self._pane.is_entered or not machine.fleet.keeps_decisions:
             return None
         is_waiting = line.awaits_decision and line.state is not State.BLOCKED
-        is_sent = line.task is not None and line.task.cause is Cause.PULL_REQUEST
+        is_sent = line.task_status is not None and line.task_status.cause is Cause.PULL_REQUEST
         return line if line.agent.started and (is_waiting or is_sent) else None
 
     def explain_why_action_unavailable(self, name: str) -> str:
@@ -322,7 +322,7 @@ class ActionAvailability:
                 return not (line and line.state is State.BLOCKED)
             case "feedback":
                 check = get_current_check(line.agent, window_state.now()) if line else None
-                return bool(line and check and needs_a_look(check, line.task)) or (
+                return bool(line and check and needs_a_look(check, line.task_status)) or (
                     line is not None and (line.is_blocked or line.why is AttentionReason.FEEDBACK)
                 )
             case "changes" | "merge":
@@ -353,7 +353,7 @@ class ActionAvailability:
         mail = ("messages",) if self._selection.find_machine_with_unread_mail() else ()
         others = (*EVERYDAY_ACTIONS, *mail)
         # A task that awaits review or merging offers those steps first, whatever its agent's state.
-        if line.has_result and line.task and line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
+        if line.has_result and line.task_status and line.task_status.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
             return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *others)
         return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *others)
 

@@ -144,7 +144,7 @@ def _abbreviate(sign: str, count: int) -> str:
 
 
 def _has_word(line: AgentListEntry) -> bool:
-    return line.why is not None or (line.has_result and line.task is not None)
+    return line.why is not None or (line.has_result and line.task_status is not None)
 
 
 def format_word(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[StyledTextSpan, ...]:
@@ -165,7 +165,9 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
     context = usage.format_context_usage_if_high(line.agent.session, short=narrow)
     tail = [StyledTextSpan(context, "strong")] if context else []
     merge = progress_text.format_merge_badge_for_agent_list(fleet, line)
-    is_explained = line.is_blocked or (line.task is not None and line.task.cause in _WITHOUT_CONFLICT_NOTE)
+    is_explained = line.is_blocked or (
+        line.task_status is not None and line.task_status.cause in _WITHOUT_CONFLICT_NOTE
+    )
     if not (merge or is_explained):
         tail += status_text.format_conflict_warning(fleet, line)
     if not _has_word(line):
@@ -184,7 +186,9 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
         )
     if mail.count_status is MailCountStatus.FAULT:
         tail.append(StyledTextSpan(" !" if narrow else " inbox unreadable", "warn"))
-    elif line.task and line.state is not State.WORKING and (notes := format_mail_notes(line.agent, narrow=narrow)):
+    elif (
+        line.task_status and line.state is not State.WORKING and (notes := format_mail_notes(line.agent, narrow=narrow))
+    ):
         tail.append(StyledTextSpan(f" {notes}", "warn"))
     elif mail.unread and not narrow and line.state not in {State.YOU, State.STALE}:
         doubt = "?" if mail.count_status is MailCountStatus.BUSY else ""

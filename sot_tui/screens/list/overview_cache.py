@@ -66,7 +66,7 @@ def _depends_on_other_agents(entry: overview.AgentListEntry, marks: UserMarks, n
         or entry.identity in marks.by_key  # the marks may follow a conversation to another agent
         or entry.agent.status(now).reported is State.LIMITED  # only the first needs the user
         or entry.agent.status(now).is_logged_out  # likewise
-        or (entry.task is not None and entry.task.cause in _WAITS_FOR_OTHERS)
+        or (entry.task_status is not None and entry.task_status.cause in _WAITS_FOR_OTHERS)
     )
 
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
     """Say why a task cannot land, or has come back from its pull request. Return "" for any other."""
-    task = line.task
+    task = line.task_status
     if task is None:
         return ""
     if task.cause is Cause.RETURNED:
@@ -31,20 +31,20 @@ def describe_way_on(line: AgentListEntry) -> str:
     onward, accept, reject = (key_label_for(name, KeyContext.CHANGES) for name in ("feedback", "accept_task", "end"))
     if not line.is_blocked:
         return f"In the review, {accept} accepts it to be landed again, and {reject} rejects it"
-    if line.task and line.task.step is Step.MOVE:
+    if line.task_status and line.task_status.step is Step.MOVE:
         return f"Press {onward} to move its own change off that work, and check it"
     return f"Press {onward} to send it back to its agent"
 
 
 def label_key(line: AgentListEntry) -> str:
-    return "move it" if line.task and line.task.step is Step.MOVE else "send back"
+    return "move it" if line.task_status and line.task_status.step is Step.MOVE else "send back"
 
 
 def describe_rejected_work_in_request(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     """Say that an open pull request still has a rejected task's work, and what to do. Otherwise return ""."""
     status = line.agent.pull_request
     is_open = status.pull.is_open if status.pull else status.part is not None
-    if not is_open or line.task is None or line.task.phase is not Phase.REJECTED:
+    if not is_open or line.task_status is None or line.task_status.phase is not Phase.REJECTED:
         return ""
     has_others = any(agent.id != line.agent.id for agent in list_tasks_of_update(fleet, [line.agent], now))
     if has_others:

@@ -33,7 +33,7 @@ def _has_next_step_on_github(entry: AgentListEntry) -> bool:
     if status.pull is None or status.part is None:
         return status.pull is not None and status.pull.state != CLOSED
     # The task is one part of a combined request. Unless that can be merged as it is, the plan opens, to update it.
-    is_as_sent = entry.task is not None and entry.task.phase is Phase.LANDING
+    is_as_sent = entry.task_status is not None and entry.task_status.phase is Phase.LANDING
     return is_as_sent and status.pull.is_ready_to_merge
 
 

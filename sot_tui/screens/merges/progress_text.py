@@ -59,12 +59,12 @@ def _is_dealt_with(merge: MergeQueueEntry, line: AgentListEntry | None) -> bool:
         return False
     if line is None:
         return True
-    if line.task is None:
+    if line.task_status is None:
         return False
     if merge.has_fix_prompt:
-        return line.task.phase is not Phase.NEEDS_YOU
+        return line.task_status.phase is not Phase.NEEDS_YOU
     # The task was not the cause, so it has kept its phase, and waits for another try.
-    return line.task.phase in {Phase.REJECTED, Phase.LANDED}
+    return line.task_status.phase in {Phase.REJECTED, Phase.LANDED}
 
 
 def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tuple[str, str] | None:
@@ -94,10 +94,10 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
 
 def is_fixed(merge: MergeQueueEntry, line: AgentListEntry | None) -> bool:
     """Return whether a task that was sent back has since finished a turn, and neither fails nor conflicts."""
-    if merge.state is not MergeState.HANDED_BACK or line is None or line.task is None or line.check is None:
+    if merge.state is not MergeState.HANDED_BACK or line is None or line.task_status is None or line.check is None:
         return False
     check = line.check
-    is_ready = line.task.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and check.answer_mark.is_after(
+    is_ready = line.task_status.phase in {Phase.TO_REVIEW, Phase.ACCEPTED} and check.answer_mark.is_after(
         merge.turn, merge.since
     )
     if check.project_has_no_check:  # only a trial merge can speak for the work

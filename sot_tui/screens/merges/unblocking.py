@@ -23,7 +23,7 @@ async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, Com
     if result.send_back is None:
         await machine.poll_briefly_until_true(lambda: not _is_still_blocked(machine, line))
         return Step.MOVE, CommandOutcome(succeeded=True, message=result.message)
-    is_move = line.task is not None and line.task.step is Step.MOVE
+    is_move = line.task_status is not None and line.task_status.step is Step.MOVE
     reason = "It does not apply without the rejected work. " if is_move else ""
     machine.show_success(f"{reason}Sending it back …")  # an agent that rests takes some seconds to resume
     outcome = await _send_back(machine, result.send_back)

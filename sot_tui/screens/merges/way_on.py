@@ -43,6 +43,6 @@ def _find_undecided_predecessor(
 ) -> AgentListEntry | None:
     agent = find_agent_on_branch(machine.fleet, line.agent, preview.follows) if preview.follows else None
     predecessor = machine.find_agent_list_entry(agent.id) if agent else None
-    if predecessor is None or predecessor.task is None or predecessor.task.phase is Phase.ACCEPTED:
+    if predecessor is None or predecessor.task_status is None or predecessor.task_status.phase is Phase.ACCEPTED:
         return None
     return predecessor

@@ -158,14 +158,14 @@ def _describe_obstacle(fleet: Fleet, line: AgentListEntry, now: float) -> PagePa
 
 def _describe_need(line: AgentListEntry) -> PagePart:
     """Say why a task has stopped short of a result. What is wrong with a result is told with its check."""
-    task = line.task
+    task = line.task_status
     if task is None or task.phase is not Phase.NEEDS_YOU or task.is_finished:
         return PagePart("", "")
     return PagePart("Needs you", f"I{task.reason[1:]}", "blocked")
 
 
 def _describe_missing_report(line: AgentListEntry, now: float) -> PagePart:
-    is_finished = line.task is not None and line.task.is_finished
+    is_finished = line.task_status is not None and line.task_status.is_finished
     sentence = describe_missing_report(line.agent, now) if is_finished else None
     return PagePart("Report", f"{sentence}." if sentence else "", "second")
 
@@ -173,7 +173,7 @@ def _describe_missing_report(line: AgentListEntry, now: float) -> PagePart:
 def _describe_check(line: AgentListEntry) -> PagePart:
     """Return the page's part about the check: green if it passed, red if it needs a look, and otherwise grey."""
     check = line.check
-    task = line.task
+    task = line.task_status
     if check is None:
         # A landing runs its own check, whose result is not kept with the agent.
         is_landing = task is not None and task.phase in {Phase.LANDING, Phase.LANDED}

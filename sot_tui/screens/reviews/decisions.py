@@ -222,7 +222,7 @@ class TaskDecisions(ActionGroup):
             await self._unblock(line)
             return
         merge = find_unresolved_merge(state.fleet.merges, line.agent.id)
-        if merge and line.task and line.task.cause is Cause.DID_NOT_LAND:
+        if merge and line.task_status and line.task_status.cause is Cause.DID_NOT_LAND:
             outcome = await follow_up.send_back(self._screen, state, merge)
             if outcome:
                 state.show_command_result(outcome)
@@ -251,7 +251,7 @@ class TaskDecisions(ActionGroup):
 
     def _has_failure_to_send(self, line: AgentListEntry) -> bool:
         """Return whether the task waits because of a failed check. Its page then shows the output."""
-        has_failed = line.task is not None and line.task.cause is Cause.CHECK_FAILED
+        has_failed = line.task_status is not None and line.task_status.cause is Cause.CHECK_FAILED
         return has_failed and not prefers_pull_request(line, self.window_state.now())
 
     async def _send_failure(self, line: AgentListEntry) -> bool:
@@ -286,9 +286,9 @@ class TaskDecisions(ActionGroup):
         return ""
 
     def _explain_why_it_cannot_be_accepted(self, line: AgentListEntry) -> str:
-        if not (line.has_result and line.task):
+        if not (line.has_result and line.task_status):
             return "Only a finished task can be accepted"
-        if line.task.phase is Phase.LANDED:
+        if line.task_status.phase is Phase.LANDED:
             return f"{line.caption} has been merged"
         return "" if self._get_read_work() else "Its changes have not been read, so they cannot be accepted"
 
@@ -298,7 +298,7 @@ class TaskDecisions(ActionGroup):
         if accepted.is_rejected(line):
             return f"{line.caption} is rejected already. {how_to_end}"
         # Rejecting stops an agent at work, which cannot be undone, so that needs the list's confirmation.
-        if not (line.task and line.has_page):
+        if not (line.task_status and line.has_page):
             return f"{line.caption} has no result to reject. {how_to_end}"
         if not self.window_state.fleet.keeps_decisions:
             return f"Its daemon is too old to reject tasks. {how_to_end}"
@@ -316,32 +316,32 @@ class TaskDecisions(ActionGroup):
     def list_most_useful_actions(self) -> tuple[str, ...]:
         """Return the actions for the task's next step, the likeliest first."""
         line = self._line
-        if line is None or line.task is None:
+        if line is None or line.task_status is None:
             return ()
         usual = ("accept_task", "next_waiting", "send", "untested", "comment", "reply", "end")
-        if line.task.step in {Step.ANSWER, Step.CONTINUE}:
+        if line.task_status.step in {Step.ANSWER, Step.CONTINUE}:
             return ("reply", *usual)
-        return ("feedback", *usual) if line.task.step in _FEEDBACK_STEPS else usual
+        return ("feedback", *usual) if line.task_status.step in _FEEDBACK_STEPS else usual
 
     def has_feedback(self) -> bool:
         line = self._line
-        if line is None or line.task is None:
+        if line is None or line.task_status is None:
             return False
-        return line.task.step in _FEEDBACK_STEPS or (line.check is not None and needs_a_look(line.check))
+        return line.task_status.step in _FEEDBACK_STEPS or (line.check is not None and needs_a_look(line.check))
 
     def find_label(self, name: str) -> str:
         """Return the key line's words for an action, or "" for its usual ones."""
         line = self._line
-        if line is None or line.task is None:
+        if line is None or line.task_status is None:
             return ""
         if line.agent.planned:
             return _PLANNED_LABELS.get(name, "")
-        if name == "reply" and line.task.step is Step.ANSWER:
+        if name == "reply" and line.task_status.step is Step.ANSWER:
             return "answer"
         if name != "feedback":
             return ""
         if line.is_blocked:
             return obstacle_text.label_key(line)
-        if line.task.cause is Cause.DID_NOT_LAND or self._has_failure_to_send(line):
+        if line.task_status.cause is Cause.DID_NOT_LAND or self._has_failure_to_send(line):
             return "send back"
         return "feedback" if prefers_pull_request(line, self.window_state.now()) else ""

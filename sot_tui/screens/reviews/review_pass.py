@@ -73,7 +73,7 @@ class ReviewPass:
 
     def is_waiting(self, line: AgentListEntry) -> bool:
         """Return whether a task waits for a decision in this round."""
-        task = line.task
+        task = line.task_status
         if task is None or not line.awaits_decision:
             return False
         if line.mark.accepted and not find_git_status(self._state.machine_state_for_entry(line).fleet, line):
@@ -122,8 +122,8 @@ class ReviewPass:
 
     def record(self, line: AgentListEntry, verdict: Verdict) -> None:
         """Remember a decision. `line` is the task as it was before."""
-        if line.task:
-            self._set_decided([*self._decided, DecidedTask(line.identity, verdict, line.task)])
+        if line.task_status:
+            self._set_decided([*self._decided, DecidedTask(line.identity, verdict, line.task_status)])
 
     @property
     def last_decided(self) -> DecidedTask | None:
@@ -158,7 +158,9 @@ class ReviewPass:
         waiting = self.list_waiting("")
         sent_back = self.list_decided(Verdict.SENT_BACK)
         busy = sum(
-            line.task is not None and line.task.phase in {Phase.WORKING, Phase.CHECKING} and line not in sent_back
+            line.task_status is not None
+            and line.task_status.phase in {Phase.WORKING, Phase.CHECKING}
+            and line not in sent_back
             for line in self._state.all_agents.entries.values()
         )
         return [

@@ -175,7 +175,7 @@ def test_cached_entry_follows_each_decision_and_the_others_are_kept():
         (read._replace(accepted="v0"), Phase.TO_REVIEW),
     ):
         scene.show(scene.fleet._replace(decisions={task_id: decision}))
-        assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is phase
+        assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is phase
         assert window.find_agent_list_entry("row:shop-wt-cart") is other
 
 
@@ -185,10 +185,10 @@ def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
     folder = find_folder("tax")
     other = window.find_agent_list_entry("row:shop-wt-cart")
     window.marks = window.marks.with_preferences("row:shop-wt-tax", {"accepted": "tax"})
-    assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is Phase.ACCEPTED
+    assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is Phase.ACCEPTED
     merged = scene.fleet.git[folder]._replace(can_merge=False, is_merged=True)
     scene.show(scene.fleet._replace(git={**scene.fleet.git, folder: merged}))
-    assert window.find_agent_list_entry("row:shop-wt-tax").task.phase is Phase.LANDED
+    assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is Phase.LANDED
     assert window.find_agent_list_entry("row:shop-wt-cart") is other
 
 
@@ -212,7 +212,7 @@ def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task
     client.moment = NOW
     window = WindowState(client)
     (entry,) = window.agents_on_this_machine.entries.values()
-    assert entry.task
+    assert entry.task_status
     client.fleet = client.fleet._replace(started_tasks={make_terminal_agent_id("ws-1"): StartedTask("task:3")})
     (entry,) = window.agents_on_this_machine.entries.values()
-    assert entry.task is None
+    assert entry.task_status is None

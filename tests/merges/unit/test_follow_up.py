@@ -46,7 +46,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     line, moved_on = map(window.find_agent_list_entry, ("row:a", "row:b"))
     problem = next(reason for reason in AttentionReason if reason is not AttentionReason.DONE)
     cases = ((None, State.IDLE), (problem, State.IDLE), (None, State.WORKING))
-    lines = [SimpleNamespace(agent=line.agent, task=line.task, why=why, state=state) for why, state in cases]
+    lines = [SimpleNamespace(agent=line.agent, task=line.task_status, why=why, state=state) for why, state in cases]
     summaries = [
         progress_text.format_merge_summary_for_agent_list(scene.fleet, item, NOW) for item in (*lines, moved_on)
     ]
@@ -69,7 +69,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
 )
 def test_failure_leaves_the_status_line_once_it_is_dealt_with(phase, is_tasks_fault, is_shown):
     scene, window = open_window(queued("a", since=NOW, has_fix_prompt=is_tasks_fault))
-    line = phase and window.find_agent_list_entry("row:a")._replace(task=SimpleNamespace(phase=phase))
+    line = phase and window.find_agent_list_entry("row:a")._replace(task_status=SimpleNamespace(phase=phase))
     assert (progress_text.format_merge_queue_status(scene.fleet, NOW, lambda _: line) is not None) == is_shown
 
 
