@@ -78,7 +78,7 @@ class _AgentParts(NamedTuple):
     """The stored check. It may be from an earlier turn, so read it with `get_current_check`."""
     planned: PlannedTask | None = None
     """Set if the view stands for a planned task that has not started. The other parts are then empty."""
-    started: StartedTask | None = None
+    task: StartedTask | None = None
     """The planned task that the agent was started for."""
     decision: Decision | None = None
     """The user's acceptance or rejection. It may be about an earlier version, so use `get_task_status`."""
@@ -116,7 +116,7 @@ class AgentView(_AgentParts):
     @property
     def task_id(self) -> str:
         """The task's id. Unlike the agent's `id`, it lasts from the plan to the landing, and through an undo."""
-        task = self.planned or self.started
+        task = self.planned or self.task
         return task.id if task else agent_keys.make_unplanned_task_id(self.work_folder)
 
     @property

@@ -32,7 +32,7 @@ def is_notified_by_typed_prompt(agent: AgentView) -> bool:
 def does_new_mail_start_turn(agent: AgentView) -> bool:
     """Return whether this agent gets notified of new mail, which makes it start a turn."""
     has_channel = bool(agent.is_registered and agent.session and agent.session.channel)
-    if agent.started:  # a planned task has no channel while it rests, or while it is being resumed
+    if agent.task:  # a planned task has no channel while it rests, or while it is being resumed
         has_channel = has_channel or bool(catalog.get_agent_definition(agent.kind).server)
     return has_channel or is_notified_by_typed_prompt(agent)
 

@@ -274,7 +274,7 @@ class Roster:
             check = fleet.checks[agent.id]
             agent = agent._replace(check=check, session=_with_kept_answer(session, check))
         if row and is_terminals_agent and (started := self._find_started_task(agent.id, row)):
-            agent = agent._replace(started=started)
+            agent = agent._replace(task=started)
         if fleet.decisions and is_local and not agent.is_user and agent.task_id in fleet.decisions:
             agent = agent._replace(decision=fleet.decisions[agent.task_id])
         if self._rejections_below and is_local and not agent.is_user:

@@ -78,7 +78,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
     folders = set()
     entries = build_agent_list_snapshot(fleet, UserMarks(), now).entries.values()
     # Of two agents in one worktree, the planned one stands for the task.
-    for entry in sorted(entries, key=lambda entry: entry.agent.started is None):
+    for entry in sorted(entries, key=lambda entry: entry.agent.task is None):
         agent = entry.agent
         is_in_worktree = os.path.isfile(f"{entry.folder}/.git")
         if entry.task_status is None or agent.planned or entry.folder in folders or not is_in_worktree:
@@ -93,7 +93,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
             project=entry.project.folder,
             folder=entry.folder,
             outcome=outcome,
-            began_at=agent.started.planned_at if agent.started else 0.0,
+            began_at=agent.task.planned_at if agent.task else 0.0,
             changed_at=_allow_for_decision(fleet, agent.task_id, finished_at or entry.task_status.since or now),
             agent=agent.id,
             cost=read_cost(agent),

@@ -45,7 +45,7 @@ class ExchangeWatch:
     async def examine(self, agents: Sequence[AgentView]) -> None:
         """Count the mail that has arrived since the last call, and end the exchanges that have reached the limit."""
         counted = self._totals
-        tasks = [agent for agent in agents if agent.started and agent.address in self._core.fleet.mail]
+        tasks = [agent for agent in agents if agent.task and agent.address in self._core.fleet.mail]
         self._totals = {task.address: task.mail.total for task in tasks}
         self._exchanges = {pair: exchange for pair, exchange in self._exchanges.items() if self._totals.keys() & pair}
         for task in tasks:
@@ -73,13 +73,13 @@ class ExchangeWatch:
             return
         del self._exchanges[pair]
         for agent, other in ((task, peer), (peer, task)):
-            if agent.started:
-                await self._save(agent, tuple({*agent.started.ended_exchanges, other.address}))
+            if agent.task:
+                await self._save(agent, tuple({*agent.task.ended_exchanges, other.address}))
         text = f"ended the exchange between @{pair[0]} and @{pair[1]}: {count} messages, and no file changed"
         self._core.log_event(EventTopic.MAIL, text, good=False)
 
     async def _reopen_after_prompt(self, task: AgentView) -> None:
-        if not (task.started and task.started.ended_exchanges):
+        if not (task.task and task.task.ended_exchanges):
             return
         contents = self._store.contents
         own = (stored for stored in (*contents.tasks, *contents.finished) if stored.row == task.workspace_id)

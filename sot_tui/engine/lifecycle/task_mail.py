@@ -84,7 +84,7 @@ class TaskMailService:
         core = self._core
         places = core.get(Places)
         for agent in agents:
-            is_awake = agent.started and agent.mail.unread and not agent.is_resting
+            is_awake = agent.task and agent.mail.unread and not agent.is_resting
             status = get_task_status(core.fleet, agent, self._clock.now()) if is_awake else None
             if status and status.cause is Cause.MAIL:  # it keeps its place until the wake has started a turn
                 places.claim_place(agent.id)
@@ -119,7 +119,7 @@ class TaskMailService:
         """Return the reason to give those who wait for this agent's answer, or "" if it may still answer."""
         status = get_task_status(self._core.fleet, agent, self._clock.now())
         # A merge may yet come back, and a hand-started agent still gets mail after its work has gone out.
-        if status is None or status.cause is Cause.MERGE or not (agent.started or status.phase is Phase.REJECTED):
+        if status is None or status.cause is Cause.MERGE or not (agent.task or status.phase is Phase.REJECTED):
             return ""
         if status.phase in _NO_ANSWER_BY_PHASE:
             return _NO_ANSWER_BY_PHASE[status.phase]

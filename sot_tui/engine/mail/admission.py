@@ -25,7 +25,7 @@ def admit_mail(core: EngineCore, address: str) -> str:
     now = core.home.clock.now()
     agent = get_roster(fleet).at_address(address)
     reason = explain_why_mail_must_wait(fleet, agent, now) or _explain_why_typing_must_wait(agent, now)
-    if reason or not agent.started or agent.is_resting:
+    if reason or not agent.task or agent.is_resting:
         return reason
     if decide_agent_phase(fleet, agent, now).cause is not Cause.MAIL:
         return ""

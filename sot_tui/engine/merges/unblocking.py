@@ -61,7 +61,7 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
 
 def _index_by_checkout(fleet: Fleet, preferred: AgentView) -> dict[str, AgentView]:
     """Return one agent for each checkout's top folder: `preferred`, or else a planned task's, or else any."""
-    agents = sorted(filter(has_local_work, get_roster(fleet)), key=lambda agent: agent.started is not None)
+    agents = sorted(filter(has_local_work, get_roster(fleet)), key=lambda agent: agent.task is not None)
     return {os.path.realpath(find_checkout_above(agent.work_folder) or "/"): agent for agent in (*agents, preferred)}
 
 

@@ -22,7 +22,7 @@ def has_ended_with_question(agent: AgentView, now: float) -> bool:
     Its turn has ended normally, as that of an agent without hooks. So its work is checked, and can be accepted.
     """
     status = agent.status(now)
-    if not agent.started or status.reported is not State.BLOCKED or status.fact != "question":
+    if not agent.task or status.reported is not State.BLOCKED or status.fact != "question":
         return False
     return endings.is_reported_question(agent.evidence.session.answer_end)
 

@@ -63,6 +63,6 @@ def get_headline(agent: AgentView, now: float) -> str | None:
 def describe_missing_report(agent: AgentView, now: float) -> str | None:
     """Return a sentence, without its full stop, if a planned task has not said how it ended. Only those are told to."""
     ending = get_turn_end(agent, now).answer_end
-    if not agent.started or find_report(ending):
+    if not agent.task or find_report(ending):
         return None
     return "It gave no report, so it may be unfinished" if ending else "Its answer is unknown, so there is no report"

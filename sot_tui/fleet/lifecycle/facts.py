@@ -52,7 +52,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
     stop = _find_stop(agent, now, has_finished=has_finished)
     decision = agent.decision or _NO_DECISION
     return TaskFacts(
-        is_planned=agent.started is not None,
+        is_planned=agent.task is not None,
         recovery=_find_recovery(agent, stop, now),
         activity=find_activity(fleet, agent, now),
         stop=stop,
@@ -101,11 +101,11 @@ def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     is_sending = any(prompt.sending for prompt in queue.prompts)
     if is_sending or (queue.due_prompts and not queue.paused and state is not State.LIMITED):
         return Finding(Cause.PROMPT, since=queue.prompts[0].queued_at)
-    if agent.started and state is State.SILENT:
+    if agent.task and state is State.SILENT:
         return Finding(Cause.STARTING if status.is_starting else Cause.NO_STATUS, since=since)
     # It looks idle, but its log or its hooks have yet to show how the turn ended.
     is_ending = state in {State.DONE, State.IDLE} and get_turn(agent, now).state is TurnState.RUNNING
-    return Finding(Cause.TURN, since=since) if agent.started and is_ending else None
+    return Finding(Cause.TURN, since=since) if agent.task and is_ending else None
 
 
 def identify_stop(agent: AgentView, now: float) -> str:
@@ -123,7 +123,7 @@ def _is_stop_unreviewed(fleet: Fleet, agent: AgentView, now: float) -> bool:
 def _is_being_read(agent: AgentView, stop: Finding | None, now: float) -> bool:
     """Return whether what looks like a stop may only be a terminal or a log that the engine has not read yet."""
     row = agent.row
-    if not (row and agent.started):
+    if not (row and agent.task):
         return False
     if stop:
         return stop.cause is Cause.CUT_OFF and row.is_unchecked
@@ -150,11 +150,11 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
         return Finding(_STOPS[state], status.summary, since)
     if row and agent.ended and row.interrupted:
         return Finding(Cause.CUT_OFF, status.summary, since)
-    if not agent.started or (has_finished and not _has_ended_before_its_mail(agent)):
+    if not agent.task or (has_finished and not _has_ended_before_its_mail(agent)):
         return None
     was_interrupted = agent.session is not None and agent.session.report.kind == INTERRUPTED
     # After a reboot, the log may call a turn interrupted that nobody has stopped.
-    may_be_lost = agent.started.is_looked_after and row is not None and row.started != agent.started.run_started_at
+    may_be_lost = agent.task.is_looked_after and row is not None and row.started != agent.task.run_started_at
     if (was_interrupted and not may_be_lost) or (row and ENDED_BY_USER in row.ended):
         return Finding(Cause.STOPPED_BY_USER, since=since)
     return Finding(Cause.CUT_OFF, status.summary, since) if agent.ended else None
@@ -165,9 +165,9 @@ def _has_ended_before_its_mail(agent: AgentView) -> bool:
 
     That is the user's answer to its open question or, before its first result, any unread message.
     """
-    if not (agent.started and agent.ended):
+    if not (agent.task and agent.ended):
         return False
-    return bool(agent.mailed_questions) or (agent.started.is_looked_after and agent.mail.unread > 0)
+    return bool(agent.mailed_questions) or (agent.task.is_looked_after and agent.mail.unread > 0)
 
 
 def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recovery | None:
@@ -177,7 +177,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
     other than the one that was last given the work, as after a reboot.
     """
     row = agent.row
-    task = agent.started
+    task = agent.task
     if not (row and task and task.is_looked_after):
         return None
     cause = stop.cause if stop else Cause.NO_TURN
@@ -201,11 +201,11 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
 def _is_our_prompt_stuck(agent: AgentView) -> bool:
     """Return whether the undelivered prompt is the engine's own (the task, a retry or a "continue"), not the user's."""
     queue = agent.stuck_queue
-    if not (queue and queue.paused and agent.started):
+    if not (queue and queue.paused and agent.task):
         return False
     prompt = queue.prompts[0]
     is_try = agent.check is not None and agent.check.will_retry
-    return is_try or prompt.text == CONTINUE_PROMPT or prompt.id.startswith(agent.started.prompt_id)
+    return is_try or prompt.text == CONTINUE_PROMPT or prompt.id.startswith(agent.task.prompt_id)
 
 
 def has_readable_conversation(agent: AgentView) -> bool:

@@ -21,7 +21,7 @@ _get_agent_and_list = attrgetter("agent", "project", "planned_at")
 
 def awaits_first_prompt(agent: AgentView) -> bool:
     """Return whether a planned task's agent has yet to take the task."""
-    task = agent.started
+    task = agent.task
     return task is not None and any(prompt.id == task.prompt_id for prompt in agent.queue.prompts)
 
 

@@ -33,7 +33,7 @@ def get_task_status(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus | 
     """Return the phase of an agent's task, or None if it has no work that could land."""
     is_decided = agent.decision or agent.rejection_below
     was_sent = agent.pull_request.part or agent.pull_request.returned or is_landing_from_shell(fleet, agent)
-    is_known = agent.planned or agent.started or agent.check or is_decided or was_sent
+    is_known = agent.planned or agent.task or agent.check or is_decided or was_sent
     if not (is_known or (fleet.git and agent.is_local and agent.work_folder in find_unmerged_work(fleet))):
         return None
     if agent.is_user or (agent.row and agent.row.beside) or is_phase_unknown(fleet, agent):
@@ -74,7 +74,7 @@ def decide_agent_phase(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus
 
 def explain_why_mail_must_wait(fleet: Fleet, agent: AgentView, now: float) -> str:
     """Return why mail may not start a turn of a planned task, or "" if it may."""
-    if not agent.started:
+    if not agent.task:
         return ""
     status = decide_agent_phase(fleet, agent, now)
     if status.phase in {Phase.LANDING, Phase.LANDED, Phase.REJECTED} or status.cause in _FINAL_STOPS:
@@ -130,11 +130,11 @@ def _list_peers(fleet: Fleet, waiter: AgentView) -> Iterator[AgentView]:
     for agent in get_roster(fleet).listed:
         if agent.id == waiter.id or agent.is_user or not agent.is_local:
             continue
-        if not waiter.started or _get_list_id(agent) == waiter.started.list_id:
+        if not waiter.task or _get_list_id(agent) == waiter.task.list_id:
             yield agent
 
 
 def _get_list_id(agent: AgentView) -> str | None:
     if agent.planned:
         return identify_list(agent.planned)
-    return agent.started.list_id if agent.started else None
+    return agent.task.list_id if agent.task else None

@@ -61,7 +61,7 @@ def needs_place_for_mail(fleet: Fleet, agent: AgentView) -> bool:
 
 def list_awaited_questions(fleet: Fleet, agent: AgentView) -> list[PeerQuestion]:
     """Return a planned task's open questions to other agents. A later prompt has told it to go on without them."""
-    if not (agent.started and agent.address):
+    if not (agent.task and agent.address):
         return []
     prompted_at = int(agent.evidence.session.prompted_at)  # the time of a message has whole seconds
     return [one for one in group_questions_by_asker(fleet.mail).get(agent.address, ()) if one.since >= prompted_at]
@@ -75,7 +75,7 @@ def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:
     """
     if not agent.mail.unread or agent.ended or not notice_policy.does_new_mail_start_turn(agent):
         return 0.0
-    if agent.started and agent.row and agent.mail.newest_at:
+    if agent.task and agent.row and agent.mail.newest_at:
         sent_at = agent.mail.newest_at
         if get_turn(agent, now).earlier_mail == sent_at:  # it has had a turn since, and left the mail unread
             return 0.0

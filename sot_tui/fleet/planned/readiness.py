@@ -47,7 +47,7 @@ def _goes_on_although_blocked(agent: AgentView, now: float) -> bool:
     if status.source == MAIL:
         return is_at_work(agent, now)
     # An agent with a server shows a dialog for each of its task's message commands, until we have approved it.
-    is_approved_by_us = agent.started is not None and agent.evidence.session.channel == BY_SERVER
+    is_approved_by_us = agent.task is not None and agent.evidence.session.channel == BY_SERVER
     return is_approved_by_us and is_within(now, status.since, _APPROVAL_SECS)
 
 

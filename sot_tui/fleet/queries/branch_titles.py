@@ -63,7 +63,7 @@ def name_branch(fleet: Fleet, neighbour: AgentView, branch: str) -> str:
 
 def collect_task_titles_by_folder(fleet: Fleet) -> dict[str, str]:
     """Return this machine's tasks that were planned, or that the user has accepted or rejected. A title may be ""."""
-    tasks = (agent for agent in get_roster(fleet) if agent.is_local and (agent.started or agent.decision))
+    tasks = (agent for agent in get_roster(fleet) if agent.is_local and (agent.task or agent.decision))
     return {agent.work_folder: get_title(agent) for agent in tasks}
 
 

@@ -71,7 +71,7 @@ def format_mail_notes(agent: AgentView, *, narrow: bool) -> str:
         notes.append(f"{len(agent.mail.asked)} to answer")
     if agent.mail.unread:
         notes.append(f"{agent.mail.unread} unread")
-    if agent.started and agent.started.ended_exchanges:
+    if agent.task and agent.task.ended_exchanges:
         notes.append("exchange ended")
     return ", ".join(notes[:1] if narrow else notes)
 

@@ -119,7 +119,7 @@ class ActionAvailability:
             return None
         is_waiting = line.awaits_decision and line.state is not State.BLOCKED
         is_sent = line.task_status is not None and line.task_status.cause is Cause.PULL_REQUEST
-        return line if line.agent.started and (is_waiting or is_sent) else None
+        return line if line.agent.task and (is_waiting or is_sent) else None
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return why an action is refused. Empty if it is possible."""

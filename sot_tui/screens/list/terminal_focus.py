@@ -126,7 +126,7 @@ class TerminalFocusController:
     def _report_entered_task(self) -> None:
         """Tell the engine, so that it leaves the task's agent running. For a resting one, this would resume it."""
         line = self._selection.selected_entry
-        if line and line.agent.row and (line.agent.started or line.agent.check) and not line.agent.is_resting:
+        if line and line.agent.row and (line.agent.task or line.agent.check) and not line.agent.is_resting:
             client = self._window_state.machine_state_for_entry(line).client
             self._screen.start_worker(partial(client.run_command, EnterTask(line.agent.row.id)))
 

@@ -36,7 +36,7 @@ async def read_task_messages(client: EngineClient, agent: AgentView) -> list[Inb
             break
     # An earlier task may have had the same address. Its messages are left out, except unread ones, which this task will
     # get.
-    since = int(agent.started.planned_at) if agent.started else 0
+    since = int(agent.task.planned_at) if agent.task else 0
     own = (
         message
         for message in found
@@ -51,7 +51,7 @@ def describe_messages(fleet: Fleet, agent: AgentView, messages: Sequence[InboxMe
     lines = [_describe_message(fleet, agent, message) for message in messages[-_MAX_SHOWN:]]
     if len(messages) > _MAX_SHOWN:
         lines.insert(0, f"({len(messages) - _MAX_SHOWN} earlier ones are left out)")
-    ended = agent.started.ended_exchanges if agent.started else ()
+    ended = agent.task.ended_exchanges if agent.task else ()
     lines += [f"Its exchange with {_name_agent(fleet, other)} was ended: neither changed a file." for other in ended]
     return "\n".join(lines)
 
