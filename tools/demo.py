@@ -278,7 +278,7 @@ class Demo:
 
 def _is_night_under_way(engine: Engine) -> bool:
     fleet = engine.fleet
-    tasks = (agent for agent in get_roster(fleet) if agent.planned or agent.task)
+    tasks = (agent for agent in get_roster(fleet) if agent.planned_task or agent.task)
     statuses = (get_task_status(fleet, agent, engine.now()) for agent in tasks)
     return any(status and status.is_under_way for status in statuses)
 

@@ -76,7 +76,7 @@ class _AgentParts(NamedTuple):
     pull_request: PullRequestStatus
     check: WorkCheck | None = None
     """The stored check. It may be from an earlier turn, so read it with `get_current_check`."""
-    planned: PlannedTask | None = None
+    planned_task: PlannedTask | None = None
     """Set if the view stands for a planned task that has not started. The other parts are then empty."""
     task: StartedTask | None = None
     """The planned task that the agent was started for."""
@@ -116,7 +116,7 @@ class AgentView(_AgentParts):
     @property
     def task_id(self) -> str:
         """The task's id. Unlike the agent's `id`, it lasts from the plan to the landing, and through an undo."""
-        task = self.planned or self.task
+        task = self.planned_task or self.task
         return task.id if task else agent_keys.make_unplanned_task_id(self.work_folder)
 
     @property
@@ -134,8 +134,8 @@ class AgentView(_AgentParts):
         """The name of its terminal or session; empty if it is registered."""
         if self.is_registered:
             return ""
-        if self.planned:
-            return self.planned.listed_as
+        if self.planned_task:
+            return self.planned_task.listed_as
         if self.row:
             return self.row.label or self.row.slug
         session = self.session or NO_SESSION
@@ -270,7 +270,11 @@ class AgentView(_AgentParts):
         if cached and cached[0] <= now < cached[1]:
             return cached[2]
         moment = Moment(now)
-        status = derive_task_state(self.planned, moment) if self.planned else derive_agent_state(self.evidence, moment)
+        status = (
+            derive_task_state(self.planned_task, moment)
+            if self.planned_task
+            else derive_agent_state(self.evidence, moment)
+        )
         self._status = (moment.since, moment.until, status)
         return status
 

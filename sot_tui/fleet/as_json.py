@@ -67,10 +67,10 @@ def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) ->
         "registry_lock": _serialize_registry_lock(fleet.lock, now),
         "agents": [serialize_agent(fleet, agent, now, marks) for agent in agents if not agent.is_bare_session],
         "planned": [
-            _serialize_planned_task(agent.planned, now)
+            _serialize_planned_task(agent.planned_task, now)
             | _serialize_phase(fleet, agent, get_task_status(fleet, agent, now))
             for agent in get_roster(fleet).planned
-            if agent.planned
+            if agent.planned_task
         ],
         "sessions": [
             {**serialize_agent(fleet, agent, now, marks), **_serialize_session(agent.session)}

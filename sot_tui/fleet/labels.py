@@ -84,8 +84,8 @@ class Project(NamedTuple):
 
 def find_project(agent: AgentView, name: str, machine: str) -> Project:
     """Return an agent's project. One without a folder is a project of its own, called `name`."""
-    if agent.planned:
-        root = agent.planned.project
+    if agent.planned_task:
+        root = agent.planned_task.project
     elif agent.row:
         root = agent.row.root
     else:
@@ -114,8 +114,8 @@ def build_agent_label_from_unique_name(agent: AgentView, name: str, title_from_u
 
     This avoids a scan of all agents.
     """
-    if agent.planned:
-        return AgentLabel(name, agent.planned.title, agent.planned.agent)
+    if agent.planned_task:
+        return AgentLabel(name, agent.planned_task.title, agent.planned_task.agent)
     row = agent.row
     session = agent.session
     return AgentLabel(
@@ -222,8 +222,8 @@ def get_name_before_disambiguation(fleet: Fleet, agent: AgentView) -> str:
     """
     if agent.is_user:
         return YOU
-    if agent.planned:
-        return agent.planned.listed_as
+    if agent.planned_task:
+        return agent.planned_task.listed_as
     row = agent.row
     if row and row.beside:
         owner = get_roster(fleet).find_in_terminal(row.beside)
@@ -297,7 +297,7 @@ def _disambiguate_agent_names(project: str, group: list[AgentView]) -> dict[str,
     for agent in group:
         if agent.is_user or agent.wire_key == project:  # commands match handles first, so this name cannot change
             name = project
-        elif agent.planned and not all(other.planned for other in group):  # its agent is starting
+        elif agent.planned_task and not all(other.planned_task for other in group):  # its agent is starting
             name = f"{project} (task)"
         elif not agent.is_local:
             name = f"{project}@{_short_host_name(agent)}" if agent.host else agent.address

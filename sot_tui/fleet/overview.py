@@ -166,7 +166,7 @@ class AgentListEntry(NamedTuple):
     @property
     def state_label(self) -> str:
         """The display name of the agent's state."""
-        if self.agent.planned:
+        if self.agent.planned_task:
             return "Planned"
         if self.agent.is_setting_up:
             return "Setting up"
@@ -179,7 +179,7 @@ class AgentListEntry(NamedTuple):
 
     @property
     def folder(self) -> str:
-        return self.agent.planned.folder if self.agent.planned else self.agent.work_folder
+        return self.agent.planned_task.folder if self.agent.planned_task else self.agent.work_folder
 
     @property
     def short_name(self) -> str:
@@ -287,7 +287,7 @@ def build_agent_list_entry(
     project = labels.find_project(agent, name, machine or label.machine)
     check = get_current_check(agent, now)
     stacked_on = find_unmerged_work(fleet).get(agent.work_folder) if fleet.git and agent.is_local else None
-    follows = agent.planned.when.folder if agent.planned else (stacked_on or "")
+    follows = agent.planned_task.when.folder if agent.planned_task else (stacked_on or "")
     # A decision binds the work also once its agent has gone offline, so the user must still be able to change it.
     is_left_with_decision = state is State.STALE and agent.decision is not None
     can_have_result = not is_starting and why is not AttentionReason.CRASHED
@@ -345,8 +345,8 @@ def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since
     if login_need := _find_need_of_shared_login(fleet, agent, now):
         failed_at = agent.status(now).since or 0.0
         return SortKey(AgentListSection.NEEDS, _URGENCY[login_need], failed_at, by_name, entry.identity)
-    if agent.planned:
-        return SortKey(AgentListSection.PLANNED, agent.planned.position, 0.0, by_name, entry.identity)
+    if agent.planned_task:
+        return SortKey(AgentListSection.PLANNED, agent.planned_task.position, 0.0, by_name, entry.identity)
     rank = _rank_within_section(entry.state, is_pinned=entry.mark.pinned)
     section = AgentListSection.WORKING if _is_busy(entry) else AgentListSection.QUIET
     return SortKey(section, rank, 0.0, by_name, entry.identity)

@@ -106,7 +106,9 @@ class Roster:
         self._starting = {task.folder: task for task in fleet.planned_tasks.values() if task.note == STARTING_NOTE}
         self._add_agents(earlier, is_rest_same=is_rest_same)
         self.planned = [
-            earlier[key] if is_rest_same and key in earlier else self._join(key, NO_ENTRY, None)._replace(planned=task)
+            earlier[key]
+            if is_rest_same and key in earlier
+            else self._join(key, NO_ENTRY, None)._replace(planned_task=task)
             for key, task in fleet.planned_tasks.items()
             if not self._has_terminal(task)
         ]

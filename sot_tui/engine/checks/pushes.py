@@ -112,7 +112,7 @@ def _goes_on(result: morning.TaskResult, now: float) -> bool:
     agent = result.agent
     if agent is None:
         return False
-    if task := agent.planned:
+    if task := agent.planned_task:
         return not task.held_since and 0 < task.when.at - now < LONGEST_WAIT_SECS
     if agent.will_continue(now):
         return agent.status(now).until - now < LONGEST_WAIT_SECS

@@ -81,7 +81,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
     for entry in sorted(entries, key=lambda entry: entry.agent.task is None):
         agent = entry.agent
         is_in_worktree = os.path.isfile(f"{entry.folder}/.git")
-        if entry.task_status is None or agent.planned or entry.folder in folders or not is_in_worktree:
+        if entry.task_status is None or agent.planned_task or entry.folder in folders or not is_in_worktree:
             continue
         folders.add(entry.folder)
         finished_at = agent.check.finished_at if agent.check else 0.0

@@ -28,7 +28,7 @@ def find_task_agent(context: CommandContext, key: str) -> AgentView:
     agent = get_roster(context.core.fleet).find(key)
     if agent is None:
         raise RefusedError("That task is no longer listed")
-    if agent.planned:
+    if agent.planned_task:
         raise RefusedError("That task has not started")
     if not has_local_work(agent):
         raise RefusedError("That agent has no folder on this machine")

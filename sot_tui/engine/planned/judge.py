@@ -92,7 +92,7 @@ class ConditionJudge:
         marks = await core.pool.run(UserPreferencesFile(core.home, core.environ).read)
         agent = resolve_agent_or_task(core.fleet, marks, condition.name)
         name = labels.display_name(core.fleet, agent)
-        task = agent.planned
+        task = agent.planned_task
         since = condition.at if condition.kind == NEXT_TURN else now
         condition = condition._replace(at=since, name=name, folder=task.folder if task else agent.work_folder)
         if readiness.would_wait_for_itself(core.fleet, waiter, condition.folder):

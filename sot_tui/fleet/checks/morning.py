@@ -98,7 +98,7 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
 
     The task's phase is the best source, then the check of its last turn, and last the agent's bare state.
     """
-    if planned := agent.planned:
+    if planned := agent.planned_task:
         return TaskResult(agent, TaskOutcome.NOT_STARTED, planned.held_since, planned.describe_wait(now))
     task = get_task_status(fleet, agent, now)
     check = get_current_check(agent, now)
@@ -145,14 +145,14 @@ def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]
             # Work that is still open counts even if its state dates from before the absence.
             is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
             is_ongoing |= result.outcome is TaskOutcome.ASKS and bool(agent.check and not agent.check.is_final)
-            at = agent.planned.planned_at if agent.planned else result.at
+            at = agent.planned_task.planned_at if agent.planned_task else result.at
             if agent.check and agent.row:
                 at = _allow_late_finish(absence, agent.row.started, at)
             if at <= until and (is_ongoing or at >= int(absence.since)):
                 results.append(result)
     results += _list_merged_results(fleet, absence)
     agents = (result.agent for result in results)
-    return results if any(not agent or agent.check or agent.planned for agent in agents) else []
+    return results if any(not agent or agent.check or agent.planned_task for agent in agents) else []
 
 
 def _allow_late_finish(absence: Absence, started: float, finished: float) -> float:

@@ -37,7 +37,7 @@ _NO_DECISION = Decision()
 
 def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
     """Return the facts about an agent's work. `can_wait_end` is left True, since it depends on the other tasks."""
-    if task := agent.planned:
+    if task := agent.planned_task:
         cause = Cause.CANNOT_START if task.held_since else Cause.NOT_STARTED
         return TaskFacts(unstarted=Finding(cause, task.describe_wait(now), task.held_since), is_planned=True)
     check = get_check_to_show(agent, now)

@@ -33,7 +33,7 @@ def get_task_status(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus | 
     """Return the phase of an agent's task, or None if it has no work that could land."""
     is_decided = agent.decision or agent.rejection_below
     was_sent = agent.pull_request.part or agent.pull_request.returned or is_landing_from_shell(fleet, agent)
-    is_known = agent.planned or agent.task or agent.check or is_decided or was_sent
+    is_known = agent.planned_task or agent.task or agent.check or is_decided or was_sent
     if not (is_known or (fleet.git and agent.is_local and agent.work_folder in find_unmerged_work(fleet))):
         return None
     if agent.is_user or (agent.row and agent.row.beside) or is_phase_unknown(fleet, agent):
@@ -113,7 +113,7 @@ def _can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
 
     A task that only waits for others does not count, or two tasks could keep each other waiting for ever.
     """
-    if task := agent.planned:
+    if task := agent.planned_task:
         # A follower gets a note once it no longer waits for its predecessor, which until then counts for both.
         return not (task.is_held or task.held_since) and bool(task.note or not task.when.folder)
     status = decide_phase(collect_facts(fleet, agent, now))
@@ -135,6 +135,6 @@ def _list_peers(fleet: Fleet, waiter: AgentView) -> Iterator[AgentView]:
 
 
 def _get_list_id(agent: AgentView) -> str | None:
-    if agent.planned:
-        return identify_list(agent.planned)
+    if agent.planned_task:
+        return identify_list(agent.planned_task)
     return agent.task.list_id if agent.task else None

@@ -32,8 +32,8 @@ class TaskNotStartedError(RefusedError):
 def resolve_agent(fleet: Fleet, marks: UserMarks, query: str, *, first: bool = False) -> AgentView:
     """Return the agent with this name. Raises RefusedError if it is unknown or, unless `first` is set, ambiguous."""
     agent = resolve_agent_or_task(fleet, marks, query, first=first)
-    if agent.planned:
-        raise TaskNotStartedError(agent.planned)
+    if agent.planned_task:
+        raise TaskNotStartedError(agent.planned_task)
     return agent
 
 

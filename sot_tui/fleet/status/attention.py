@@ -106,7 +106,7 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
     if agent.is_user:
         since = parse_timestamp(agent.mail.oldest_unseen_at)
         return AttentionItem(agent, AttentionReason.MAIL, since) if agent.mail.unseen_count else None
-    task = agent.planned
+    task = agent.planned_task
     if task:
         return AttentionItem(agent, AttentionReason.HELD, task.held_since) if task.held_since else None
     if agent.status(now).is_logged_out and list_agents_with_same_expired_login(fleet, agent, now)[0].id != agent.id:
@@ -187,7 +187,7 @@ def sort_agents(fleet: Fleet, now: float) -> list[AgentView]:
     waiting = {
         need.agent.id: need.agent
         for need in collect_attention_items(fleet, now)
-        if need.agent and not need.agent.planned
+        if need.agent and not need.agent.planned_task
     }
     return [*waiting.values(), *sorted((agent for agent in get_roster(fleet) if agent.id not in waiting), key=rank)]
 

@@ -72,7 +72,7 @@ def choose_sign(entry: AgentListEntry) -> Sign:
     if entry.is_starting and not entry.why:
         return Sign(State.WAITING, entry.state_label.lower())
     is_at_rest = entry.has_result or entry.why is AttentionReason.DONE or entry.state in {State.DONE, State.IDLE}
-    if entry.task_status and is_at_rest and not entry.agent.planned:
+    if entry.task_status and is_at_rest and not entry.agent.planned_task:
         return _choose_sign_of_task(entry, entry.task_status)
     if entry.why is AttentionReason.DONE:
         return FINISHED

@@ -102,7 +102,7 @@ class ActionAvailability:
         lines: Sequence[AgentListEntry | None] = [selection.selected_entry]
         if name in _FOR_MARKED and selection.marked_entries:
             lines = selection.marked_or_selected_entries
-        tasks = [line for line in lines if line and line.agent.planned]
+        tasks = [line for line in lines if line and line.agent.planned_task]
         # One agent among the marked entries makes it an action on agents.
         return tasks if len(tasks) == len(lines) else []
 
@@ -135,7 +135,7 @@ class ActionAvailability:
         if name in {"move_up", "move_down"}:
             return "Select a planned task first"
         is_about_line = name in _NEED_LINE - {"mark"} and not (name in _FOR_MARKED and selection.marked_entries)
-        if line and line.agent.planned and is_about_line and not selection.selected_agent_machine_state.outage:
+        if line and line.agent.planned_task and is_about_line and not selection.selected_agent_machine_state.outage:
             return planned.explain_not_started(line.caption)
         return self._why_unavailable_for_agents(name)
 
@@ -208,7 +208,7 @@ class ActionAvailability:
             return f"{line.caption}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
         if not fleet.is_host:
             return f"{line.caption}: {fleet.read_only_reason}"
-        if agent.planned:
+        if agent.planned_task:
             return f"{line.caption} has not started; remove planned tasks on their own"
         # An agent in one of our terminals can be ended. Of the others, only a dead one's registration can be removed.
         if agent.row or (agent.is_registered and not agent.is_live(machine.now())):
@@ -348,7 +348,7 @@ class ActionAvailability:
             return ("reply", "merge", "end", "wall", "mark")
         if line is None:
             return ()
-        if line.agent.planned:
+        if line.agent.planned_task:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
         mail = ("messages",) if self._selection.find_machine_with_unread_mail() else ()
         others = (*EVERYDAY_ACTIONS, *mail)

@@ -202,7 +202,7 @@ def _render_columns(entry: EntryAppearance, summary: str, room: int) -> list[Sty
 def _count_cells_kept_for_summary(entry: EntryAppearance, summary: str) -> int:
     """Return how much of a single row its summary may take from a long title. An old answer takes nothing."""
     line = entry.line
-    if not summary or (line.state in _AT_REST and not (line.agent.planned or line.why)):
+    if not summary or (line.state in _AT_REST and not (line.agent.planned_task or line.why)):
         return 0
     if line.state is State.BLOCKED:
         share = entry.columns.total // 2

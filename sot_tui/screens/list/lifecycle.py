@@ -97,8 +97,8 @@ def choose_start_folder(
         return machine, ""
     if entry.state is State.YOU or not entry.agent.is_local:
         return machine, ""
-    if entry.agent.planned:
-        return machine, entry.agent.planned.root
+    if entry.agent.planned_task:
+        return machine, entry.agent.planned_task.root
     return machine, _find_main_checkout(entry.agent.root, machine.fleet.git.get(entry.agent.root))
 
 

@@ -99,7 +99,7 @@ def quote_task_in_folder(fleet: Fleet, folder: str) -> str:
     agents = (
         view
         for view in get_roster(fleet).listed
-        if folder == (view.planned.folder if view.planned else view.work_folder)
+        if folder == (view.planned_task.folder if view.planned_task else view.work_folder)
     )
     titles = (build_agent_label_from_unique_name(agent, "", "").title for agent in agents)
     return next(map(quote_title, filter(None, titles)), "")
@@ -127,7 +127,11 @@ def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     agent = line.agent
     state = line.state
     derived = build_display_status(fleet, agent, now)
-    text = _name_predecessor_by_title(fleet, agent.planned).describe_wait(now) if agent.planned else derived.summary
+    text = (
+        _name_predecessor_by_title(fleet, agent.planned_task).describe_wait(now)
+        if agent.planned_task
+        else derived.summary
+    )
     text = shorten_summary(text, agent.work_folder)
     may_show_news = line.why in {None, AttentionReason.FEEDBACK, AttentionReason.DONE}
     news = describe_pull_request_updates(agent, state) if may_show_news else ""
@@ -242,8 +246,8 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
 
 def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
     """Return the text shown instead of an agent's terminal. `reason` explains why it is unavailable."""
-    if line.agent.planned:
-        return format_planned_task(_name_predecessor_by_title(fleet, line.agent.planned), now)
+    if line.agent.planned_task:
+        return format_planned_task(_name_predecessor_by_title(fleet, line.agent.planned_task), now)
     if line.state is State.YOU:
         advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 async def run_action(screen: BaseScreen[None], name: str, lines: Sequence[AgentListEntry]) -> None:
     """Run one of `wording.ACTION_LABELS` on planned tasks. Only "end" takes several."""
     tasks = [
-        (screen.window_state.machine_state_for_entry(line), task) for line in lines if (task := line.agent.planned)
+        (screen.window_state.machine_state_for_entry(line), task) for line in lines if (task := line.agent.planned_task)
     ]
     machine, task = tasks[0]
     if name == "end":

@@ -31,7 +31,7 @@ def suggest_conditions(fleet: Fleet, typed: str) -> list[str]:
     names = [
         labels.display_name(fleet, agent)
         for agent in agents
-        if agent.planned or (agent.accepts_prompts and split_worktree_path(agent.work_folder)[0])
+        if agent.planned_task or (agent.accepts_prompts and split_worktree_path(agent.work_folder)[0])
     ]
     offers = ["now", "in turn", "at 02:00", "when the limit resets"]
     offers += [f"after {name}{end}" for name in names for end in ("", " is merged")]

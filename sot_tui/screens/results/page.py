@@ -123,8 +123,8 @@ def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list
     A prompt is shown without the context that was appended to it, and a prompt about a failure is only named.
     """
     agent = line.agent
-    if agent.planned:
-        exchanges = [Exchange(agent.planned.text)]
+    if agent.planned_task:
+        exchanges = [Exchange(agent.planned_task.text)]
     elif not exchanges and agent.row:
         exchanges = [Exchange(agent.row.task)]
     parts = []

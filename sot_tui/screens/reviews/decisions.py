@@ -91,7 +91,7 @@ class TaskDecisions(ActionGroup):
         if self.window_state.typed_at < self._pass.waited_until:
             key = key_label_for("accept_task", KeyContext.CHANGES)
             self.window_state.show_error(f"You pressed {key} before this task was shown, so it is not accepted")
-        elif line and line.agent.planned:
+        elif line and line.agent.planned_task:
             self._act_on_planned_task(line, "accept_task")
         elif line and work:
             # a mark on an earlier version of the work would undo this acceptance
@@ -116,7 +116,7 @@ class TaskDecisions(ActionGroup):
         line = self._line
         if line is None:
             return
-        if line.agent.planned:
+        if line.agent.planned_task:
             self._act_on_planned_task(line, "end")
             return
         if not await accepted.reject(state, line):
@@ -150,7 +150,7 @@ class TaskDecisions(ActionGroup):
         """Start, edit or remove a planned task as the list would. Go on only if that has changed the task."""
         await task_actions.run_action(self._screen, _ON_PLANNED[name], [line])
         current = self._line
-        if current is None or current.agent.planned != line.agent.planned:
+        if current is None or current.agent.planned_task != line.agent.planned_task:
             self.go_on(line, Verdict.REJECTED if name == "end" else Verdict.SENT_BACK)
 
     # -- answering and sending back ------------------------------------------------------------------------------------
@@ -160,7 +160,7 @@ class TaskDecisions(ActionGroup):
         line = self._line
         if line is None:
             return
-        if line.agent.planned:
+        if line.agent.planned_task:
             self._act_on_planned_task(line, "reply")
         elif self._has_open_dialog(line):
             await self._answer_dialog(line)
@@ -275,7 +275,7 @@ class TaskDecisions(ActionGroup):
         line = self._line
         if line is None:
             return "It is no longer in the list"
-        if line.agent.planned:
+        if line.agent.planned_task:
             return "" if name in _ON_PLANNED else f"{line.caption} has not started"
         if name == "accept_task":
             return self._explain_why_it_cannot_be_accepted(line)
@@ -334,7 +334,7 @@ class TaskDecisions(ActionGroup):
         line = self._line
         if line is None or line.task_status is None:
             return ""
-        if line.agent.planned:
+        if line.agent.planned_task:
             return _PLANNED_LABELS.get(name, "")
         if name == "reply" and line.task_status.step is Step.ANSWER:
             return "answer"

@@ -50,7 +50,7 @@ class OpenTask:
         self._machine = screen.window_state
         self.key = line.identity
         self.name = line.caption
-        self.folder = "" if line.agent.planned else line.agent.work_folder
+        self.folder = "" if line.agent.planned_task else line.agent.work_folder
         self.has_page = line.has_page
         self.reading = reading
         self.is_closed = False

@@ -39,7 +39,7 @@ class TaskReading:
             await self.failure.read(self._machine, self._line)
 
     async def read_diff(self) -> None:
-        if self._line.agent.planned:
+        if self._line.agent.planned_task:
             return
         review = await self._machine.client.run_command(LoadReview(self._line.agent.work_folder))
         self._loader.seen = review.seen

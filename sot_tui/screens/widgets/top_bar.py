@@ -94,7 +94,7 @@ def _name_project_and_branch(window_state: WindowState) -> str:
     branches = set()
     for line in lines:
         git = find_git_status(fleet, line)
-        if git and not (line.follows or line.agent.planned):
+        if git and not (line.follows or line.agent.planned_task):
             branches.add(git.branch if would_merge_only_commit(git) else git.base)
     branches.discard("")
     name = lines[0].project.name

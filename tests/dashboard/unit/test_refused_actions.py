@@ -89,7 +89,7 @@ async def test_every_action_that_would_reach_an_offline_machine_is_refused():
 
 async def test_planned_task_is_never_acted_on_as_an_agent_nor_while_its_machine_is_offline():
     window = Window(Night([("tax", "Round tax", "* Working", ""), ("cart", "Save carts", "", "tax")]))
-    task = next(line for line in window.state.all_agents.entries.values() if line.agent.planned)
+    task = next(line for line in window.state.all_agents.entries.values() if line.agent.planned_task)
     window.selection.select_entry(task.identity)
     explain = window.availability.explain_why_action_unavailable
     assert (explain("end"), "has not started" in explain("interrupt")) == ("", True)

@@ -43,7 +43,7 @@ async def test_main_screen_hides_and_misdirects_nothing_as_things_change_around_
         assert "hides 1 that needs you" in opened.screen_text()
         assert "it is read-only" in opened.screen_text()
 
-        assert nav.selected_entry.agent.planned
+        assert nav.selected_entry.agent.planned_task
         scene.commands.clear()
         await nav.action_act("run_again")
         await press(opened)
