@@ -213,7 +213,7 @@ class AgentView(_AgentParts):
         return "" if f"{session.folder}/".casefold().startswith(roots) else session.folder
 
     @property
-    def ended(self) -> str:
+    def end_reason(self) -> str:
         """How the program in its terminal ended; empty if it is not known to have ended, or if it is resting."""
         return "" if self.is_resting else describe_how_program_ended(self.row)
 
@@ -333,7 +333,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         session_report,
         report,
         row.screen,
-        agent.ended,
+        agent.end_reason,
         row.running,
         row.since,
         agent.row is not None,

@@ -160,7 +160,7 @@ def _serialize_terminal_process(row: RowSnapshot | None) -> dict[str, Any] | Non
         "label": row.label,
         "program": get_terminal_program_name(row),
         "phase": row.phase,
-        "ended": row.ended or None,
+        "ended": row.end_reason or None,
         "error": row.error or None,
     }
 

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import RowSnapshot
 
 ENDED_BY_USER = "ended at the dashboard"
-"""Part of `RowSnapshot.ended`. Released terminals store it as the only record of who ended them, so it is fixed."""
+"""Part of `RowSnapshot.end_reason`. Released terminals store it as the only record of who ended them, so it is fixed."""
 LOADING = "it is still loading its conversation"
 LOAD_SECS = 300.0
 """After this long, its log is taken to be out of our sight."""
@@ -39,7 +39,7 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
     """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
-    why = row.error or row.ended
+    why = row.error or row.end_reason
     if row.crashed and not row.error:
         return f"crashed: {why}"
     return f"{_ENDED_PHASES[row.phase]}: {why}" if why else _ENDED_PHASES[row.phase]

@@ -118,6 +118,7 @@ class Agent(NamedTuple):
     note: str = ""
 
 
+@json_keys(end_reason="ended")
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -131,7 +132,7 @@ class RowSnapshot(NamedTuple):
     """The run's lifecycle phase, as named in the wire protocol."""
     handle: str = ""
     """Empty if the row has no handle."""
-    ended: str = ""
+    end_reason: str = ""
     """How the last run ended; empty while running."""
     error: str = ""
     """Why the last start failed."""

@@ -112,7 +112,7 @@ def test_screen_dialog_is_not_a_new_need_when_seen_again_or_after_its_agent_ends
         row = shown.rows["api"]._replace(report=StatusReport(), screen=StatusReport("blocked", "?", SCREEN, NOW - age))
         keys |= {push.key for push in list_pushes(shown._replace(rows={"api": row}))}
     assert len(keys) == 1
-    ended = shown._replace(rows={"api": row._replace(phase="ended_no_respawn", ended="exit 1")})
+    ended = shown._replace(rows={"api": row._replace(phase="ended_no_respawn", end_reason="exit 1")})
     assert not unhooked_needs.is_showing_dialog(get_roster(ended).find_in_terminal("api"))
 
 

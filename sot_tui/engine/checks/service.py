@@ -292,7 +292,7 @@ class CheckService:
         record = self._get_record(agent, place)
         state = agent.status(self._clock.now()).state
         if request and state is not State.SHELL and request.is_for(agent):
-            if (agent.row and not agent.ended) or self._clock.now() - request.at > _START_SECS:
+            if (agent.row and not agent.end_reason) or self._clock.now() - request.at > _START_SECS:
                 self._taken.add(request.folder)
             record = record._replace(is_requested=True)
             if request.tries:

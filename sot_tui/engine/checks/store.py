@@ -36,7 +36,7 @@ class CheckRequest(NamedTuple):
         Tries are for a task that runs in our terminal, and must not prompt the user's other agents in its folder.
         """
         row = agent.row
-        is_running_in_our_terminal = row is not None and row.is_agent and not agent.ended
+        is_running_in_our_terminal = row is not None and row.is_agent and not agent.end_reason
         return not self.tries or is_running_in_our_terminal
 
 

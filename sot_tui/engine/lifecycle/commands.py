@@ -91,7 +91,7 @@ async def _reject_task(context: CommandContext, command: RejectTask) -> CommandO
     snapshot = await _require_snapshot(context, agent)
     has_tries = agent.check and agent.check.tries
     is_at_rest = not has_tries if status.is_being_checked else status.is_finished
-    if agent.row and not (is_at_rest or agent.ended):
+    if agent.row and not (is_at_rest or agent.end_reason):
         ended = await context.run_command(StopAgentTerminal(agent.row.id, remove=False))
         if not ended.succeeded:
             return ended

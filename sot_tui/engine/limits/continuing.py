@@ -124,7 +124,7 @@ class UsageLimitHandler:
     ) -> CommandOutcome:
         """Restart an agent that has ended, or close its limit's dialog, and then send it "continue"."""
         row = agent.row
-        if row and agent.ended:
+        if row and agent.end_reason:
             resumed = await rows.restarts.restart_agent(row.id, caller_pid)
             if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(succeeded=False, message=resumed.message)

@@ -119,7 +119,7 @@ class HandOverService:
                 prompt=prompt,
                 suggested_prompt=plan.prompt,
                 notes=plan.notes,
-                resumes_first=not agent.ended,
+                resumes_first=not agent.end_reason,
             )
             self._callers[row.id] = command.caller_pid
             await self._journal.save(row.id, hand_over)

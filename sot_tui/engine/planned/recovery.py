@@ -77,7 +77,7 @@ class TaskRecovery:
             self._runs_with_conversation[task_id] = agent.row.started
         status = decide_agent_phase(self._core.fleet, agent, now)
         has_result = status.is_finished and not status.is_being_checked
-        if has_result or ENDED_BY_USER in agent.row.ended or queues.has_user_removed_continue(agent):
+        if has_result or ENDED_BY_USER in agent.row.end_reason or queues.has_user_removed_continue(agent):
             await self._store.save(removed=[task_id])
             return
         # A new process is working on the task, so it does not need to be prompted again.

@@ -98,7 +98,7 @@ class FinishedAgentStopper:
     def _find_finished_agent(self, row: str) -> AgentView | None:
         """Return a terminal's agent if its task is finished and checked, and something may be left to end."""
         agent = self._find_unentered_agent(row)
-        if not (agent and agent.row and (_is_running(agent) or agent.ended)):
+        if not (agent and agent.row and (_is_running(agent) or agent.end_reason)):
             return None
         if not self._is_to_be_stopped(agent) and self._cleared.get(row) == agent.row.started:
             return None

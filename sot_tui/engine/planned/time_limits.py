@@ -66,7 +66,8 @@ class TimeLimits:
         changed = asyncio.Event()
         with self._core.listening(changed.set):
             while not (
-                self._store.tasks or any(not (agent.is_resting or agent.ended) for _, agent in self._list_limited())
+                self._store.tasks
+                or any(not (agent.is_resting or agent.end_reason) for _, agent in self._list_limited())
             ):
                 await changed.wait()
                 changed.clear()

@@ -119,7 +119,7 @@ class CutOffDeliveries:
     async def _has_run_no_turn(self, agent: AgentView, began: float, *, has_log: bool) -> bool:
         """Return whether an agent is idle, and shows no turn that a prompt missing from its log could have begun."""
         report = agent.evidence.best_status_report
-        if agent.ended or agent.evidence.session.maybe_left or report.state not in {IDLE, DONE, ERROR}:
+        if agent.end_reason or agent.evidence.session.maybe_left or report.state not in {IDLE, DONE, ERROR}:
             return False
         if agent.session is None and not has_log:
             return False

@@ -208,7 +208,7 @@ class PromptDispatcher:
         agent, key = await self._find_agent_and_queue(command.to)
         name = labels.display_name(self._core.fleet, agent)
         owner = await self._read_agent_instance_id(agent)
-        if get_roster(self._core.fleet).refresh(agent).ended:
+        if get_roster(self._core.fleet).refresh(agent).end_reason:
             raise RefusedError(f"{name} has ended; run it again first")
         may_attach = command.attach or command.first_task
         attach = may_attach and await has_files_to_attach(self._core, Addressee.from_agent(agent), text)
@@ -292,7 +292,7 @@ class PromptDispatcher:
         name = labels.display_name(self._core.fleet, agent)
         if key not in self._queues.queues:
             raise RefusedError(f"nothing is queued for {name}")
-        if not paused and agent.ended:
+        if not paused and agent.end_reason:
             raise RefusedError(f"{name} has ended; run it again first")
 
         def pause_or_resume(queue: StoredPromptQueue) -> StoredPromptQueue:

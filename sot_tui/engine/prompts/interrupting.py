@@ -130,7 +130,7 @@ class _EscapeKey:
     async def check_readiness(self) -> PromptReadiness:
         agent = get_roster(self._core.fleet).refresh(self._agent)
         state = derive_state_ignoring_background_tasks(agent.evidence.best_status_report)
-        return PromptReadiness(busy=state is State.WORKING and not agent.ended)
+        return PromptReadiness(busy=state is State.WORKING and not agent.end_reason)
 
     async def interrupt(self) -> bool:
         return await keyboard.press_escape(await self._core.get(TerminalServices).wait_for_rows(), self._row)

@@ -86,7 +86,7 @@ class PromptQueueStore:
         """Return the running agent for which a prompt is queued. Raises RefusedError."""
         key = self._find_queue_key(prompt_id)
         agent = next((agent for agent in get_roster(self._core.fleet) if key and agent.queue_key == key), None)
-        if agent is None or agent.ended:
+        if agent is None or agent.end_reason:
             raise RefusedError("its agent has ended" if key else "that prompt is no longer queued")
         return agent
 

@@ -103,7 +103,7 @@ class PromptQueueWorker:
         # A delivery has begun and has no result, for example because the last engine stopped during it.
         if prompt.attempt:
             return await self._recover_interrupted_delivery(agent, prompt)
-        if agent.ended:
+        if agent.end_reason:
             self.readiness = PromptReadiness(busy=True)
             await self._publish_waiting_reason(NOT_RUNNING if prompt.first_task else "", agent)
             if not prompt.first_task:  # a first task waits for the agent's restart
@@ -309,7 +309,7 @@ class PromptQueueWorker:
         deadline = self._clock.monotonic() + _EXIT_SECS
         while prompt.text.strip() in _EXIT_COMMANDS and self._clock.monotonic() < deadline:
             agent = get_roster(self._core.fleet).refresh(agent)
-            if agent.ended or not (agent.row or agent.session):
+            if agent.end_reason or not (agent.row or agent.session):
                 return True
             await asyncio.sleep(_EXIT_POLL_SECS)
         return False

@@ -144,7 +144,7 @@ class TerminalStateTracker:
             agent=agent,
             phase=row.phase.value,
             handle=self._rows.addresses.get_mail_address(row),
-            ended=row.ended,
+            end_reason=row.ended,
             error=row.activation_error,
             crashed=row.crashed,
             since=row.ended_at,

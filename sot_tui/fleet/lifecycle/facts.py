@@ -94,7 +94,7 @@ def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
         return Finding(Cause.STARTING, since=since)
     if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.CONTINUES, "once it has a place", since) if fleet.has_allowed(agent.all_requests) else None
-    if agent.ended or agent.stuck_queue:
+    if agent.end_reason or agent.stuck_queue:
         return None
     if agent.will_continue(now) or _is_stop_unreviewed(fleet, agent, now):
         return Finding(Cause.CONTINUES, since=since)
@@ -143,21 +143,21 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
         return Finding(Cause.TIME_LIMIT, row.stop_reason, row.interrupted)
     if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.DIALOG, status.summary, since)
-    if agent.stuck_queue and not agent.ended:
+    if agent.stuck_queue and not agent.end_reason:
         obstacle = agent.stuck_queue.paused.removeprefix("a prompt was not delivered: ")  # the cause says so
         return Finding(Cause.UNDELIVERED, obstacle or agent.stuck_queue.waiting, since)
     if state in _STOPS:
         return Finding(_STOPS[state], status.summary, since)
-    if row and agent.ended and row.interrupted:
+    if row and agent.end_reason and row.interrupted:
         return Finding(Cause.CUT_OFF, status.summary, since)
     if not agent.task or (has_finished and not _has_ended_before_its_mail(agent)):
         return None
     was_interrupted = agent.session is not None and agent.session.report.kind == INTERRUPTED
     # After a reboot, the log may call a turn interrupted that nobody has stopped.
     may_be_lost = agent.task.is_looked_after and row is not None and row.started != agent.task.run_started_at
-    if (was_interrupted and not may_be_lost) or (row and ENDED_BY_USER in row.ended):
+    if (was_interrupted and not may_be_lost) or (row and ENDED_BY_USER in row.end_reason):
         return Finding(Cause.STOPPED_BY_USER, since=since)
-    return Finding(Cause.CUT_OFF, status.summary, since) if agent.ended else None
+    return Finding(Cause.CUT_OFF, status.summary, since) if agent.end_reason else None
 
 
 def _has_ended_before_its_mail(agent: AgentView) -> bool:
@@ -165,7 +165,7 @@ def _has_ended_before_its_mail(agent: AgentView) -> bool:
 
     That is the user's answer to its open question or, before its first result, any unread message.
     """
-    if not (agent.task and agent.ended):
+    if not (agent.task and agent.end_reason):
         return False
     return bool(agent.mailed_questions) or (agent.task.is_looked_after and agent.mail.unread > 0)
 
@@ -183,7 +183,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
     cause = stop.cause if stop else Cause.NO_TURN
     if cause is Cause.TIME_LIMIT:  # it waits for the user, also after a reboot
         return Recovery()
-    if agent.ended:
+    if agent.end_reason:
         return Recovery(can_restart=bool(row.interrupted))
     is_new_run = row.started != task.run_started_at
     if cause is Cause.CUT_OFF:

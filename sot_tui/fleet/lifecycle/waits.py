@@ -34,7 +34,7 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     """Return what will give an agent another turn: its timer, new mail, an answer, or a wait that it has declared."""
     status = agent.status(now)
     session = agent.session
-    is_running = not (agent.ended or agent.is_resting)
+    is_running = not (agent.end_reason or agent.is_resting)
     if is_running and session and session.wakes_at and now < session.wakes_at + WAKE_UP_SECS:
         return Finding(Cause.WAKE_UP, f"at {format_local_time(session.wakes_at, now)}", session.finished)
     if sent_at := _find_waking_mail(fleet, agent, now):
@@ -73,7 +73,7 @@ def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:
     For a planned task the newest message counts, and it waits for as long as it takes to get a place. For
     any other agent the oldest unread message counts, for `MAIL_SECS`.
     """
-    if not agent.mail.unread or agent.ended or not notice_policy.does_new_mail_start_turn(agent):
+    if not agent.mail.unread or agent.end_reason or not notice_policy.does_new_mail_start_turn(agent):
         return 0.0
     if agent.task and agent.row and agent.mail.newest_at:
         sent_at = agent.mail.newest_at

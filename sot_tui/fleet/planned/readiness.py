@@ -64,7 +64,7 @@ def takes_a_place(fleet: Fleet, agent: AgentView, now: float) -> bool:
         return not is_unproved and status.until <= now + _SOON_SECS
     if _is_failure_unexplained(agent, now):
         return True
-    if not (agent.check and agent.check.has_tries_left) or agent.ended or agent.queue.paused:
+    if not (agent.check and agent.check.has_tries_left) or agent.end_reason or agent.queue.paused:
         return False
     task = decide_agent_phase(fleet, agent, now)
     return task.is_being_checked or task.cause is Cause.RETRY

@@ -122,7 +122,7 @@ def _follow_reports(agent: AgentView, now: float) -> AgentTurn:
     had_log = last.logged_start is not None  # a log is out of sight while its agent starts, and once that has exited
     if last.state is TurnState.RUNNING:
         state = _judge_reported_end(agent, now, had_log=had_log)
-        keeps_stamp = had_log or state is TurnState.RUNNING or agent.ended
+        keeps_stamp = had_log or state is TurnState.RUNNING or agent.end_reason
         return last._replace(state=state, mark=last.mark if keeps_stamp else reported)
     if status.reported is State.WORKING:
         return last if had_log and status.is_starting else AgentTurn(TurnState.RUNNING, reported)

@@ -285,9 +285,9 @@ class ActionAvailability:
             )
             explain = wording.explain_how_to_end_external_agent if name == "end" else wording.describe_where_agent_runs
             return "" if is_possible else explain(line)
-        if name == "run_again" and not agent.ended:
+        if name == "run_again" and not agent.end_reason:
             return f"{key_label_for('open')} resumes it" if agent.is_resting else f"{line.caption} is still running"
-        if name == "type" and agent.ended:
+        if name == "type" and agent.end_reason:
             return f"{line.caption} has ended. Press {key_label_for('run_again')} to run it again"
         return ""
 

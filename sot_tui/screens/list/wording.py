@@ -66,15 +66,15 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
     """Return a short description of how an agent's process ended, such as "Crashed (exit 1)"."""
     if row.error:
         return f"Could not run: {row.error}"
-    if ENDED_BY_USER in row.ended:
+    if ENDED_BY_USER in row.end_reason:
         return "Ended by you"
-    match = _CODE.search(row.ended)
+    match = _CODE.search(row.end_reason)
     code = ""
     if match and match[1] != "0":
         code = f" ({match[2]})" if match[2] else f" (exit {match[1]})"
     if row.crashed:
         return f"Crashed{code}"
-    return f"Ended{code}" if row.ended else "Not running"
+    return f"Ended{code}" if row.end_reason else "Not running"
 
 
 def was_agent_turn_interrupted(fleet: Fleet, line: AgentListEntry, now: float) -> bool:

@@ -40,7 +40,7 @@ def explain_why_not_online(fleet: Fleet, to: str, now: float) -> str:
     agent = get_roster(fleet).find(to)
     if agent and can_mail_resume(fleet, agent, now):
         return f"@{to} has finished; your message resumes it"
-    if agent and (agent.is_resting or agent.ended):
+    if agent and (agent.is_resting or agent.end_reason):
         return f"@{to} has stopped; mail waits until it resumes"
     return ""
 

@@ -66,7 +66,7 @@ async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: s
         if line is None or line.state is not State.BLOCKED:
             plan = await machine.client.run_command(replace(request, preview=True))
             is_trusted = not any(warning.topic == TRUST and warning.agent in {"", agent} for warning in plan.warnings)
-            if (line and line.agent.ended) or not screen.is_open or is_trusted:
+            if (line and line.agent.end_reason) or not screen.is_open or is_trusted:
                 return True
             continue
         question = await sending.fetch_question(machine, line, None, whole=True)

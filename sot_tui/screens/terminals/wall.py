@@ -57,7 +57,7 @@ def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
     if machine.outage:
         return False
     if line.agent.row:
-        return not (line.agent.ended or line.agent.is_resting)
+        return not (line.agent.end_reason or line.agent.is_resting)
     return line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
 
 

@@ -159,7 +159,7 @@ def _list_stopped_agents(home: CommHome) -> list[AgentView]:
     if isinstance(snapshot, registry.RegistryReadFailed):
         return []
     fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
-    return [agent for agent in get_roster(fleet) if agent.is_registered and (agent.ended or agent.is_resting)]
+    return [agent for agent in get_roster(fleet) if agent.is_registered and (agent.end_reason or agent.is_resting)]
 
 
 def exclude_from_live_agents(states: list[worktrees.WorktreeState], ended: set[str]) -> list[worktrees.WorktreeState]:

@@ -115,7 +115,7 @@ async def test_no_other_terminal_is_entered_if_the_user_moves_on_while_a_resting
     scene = Night([("tax", "Fix the tax", "+ Done.", "")])
     scene.put("web", "o")
     last = scene.fleet.sessions["row:shop-wt-tax"]
-    change_row(scene, "shop-wt-tax", phase="ended_no_respawn", ended="it exited with 0", last_session=last)
+    change_row(scene, "shop-wt-tax", phase="ended_no_respawn", end_reason="it exited with 0", last_session=last)
     window = Window(scene, "shop-wt-tax")
     assert window.selection.selected_entry.agent.is_resting
     pane_actions.PaneActions(window.screen, window.selection, window.focus, window.pane, window.seen).action_open()

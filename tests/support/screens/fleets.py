@@ -189,7 +189,9 @@ ROWS = {
     for row in (
         RowSnapshot("ws-myrepo-9f31", "myrepo", "MyRepo", "/home/me/src/MyRepo", "claude", "ready", "MyRepo-box"),
         RowSnapshot("ws-notes-41", "notes", "Notes", "/home/me/src/Notes", "none", "ready"),
-        RowSnapshot("ws-paper-52", "paper", "Paper", "/home/me/src/Paper", "codex", "ended_no_respawn", ended="exit 3"),
+        RowSnapshot(
+            "ws-paper-52", "paper", "Paper", "/home/me/src/Paper", "codex", "ended_no_respawn", end_reason="exit 3"
+        ),
         RowSnapshot("ws-fit-63", "fit", "fit", "/home/me/src/fit", "make", "starting"),
     )
 }

@@ -137,7 +137,7 @@ async def test_manual_restart_forgets_the_crashes_that_had_stopped_the_row(bench
     await bench.poll()
     bench.managed().crashes.extend([bench.clock.monotonic()] * 5)
     row = await bench.rows.restarts.restart_agent("shop")
-    assert (row.crashed, row.ended) == (False, "")
+    assert (row.crashed, row.end_reason) == (False, "")
     bench.started[-1].kill()
     assert await bench.poll(2) == 1
 
@@ -226,7 +226,7 @@ async def test_stop_ends_the_run_of_a_row_that_was_not_polled_yet(bench):
     capsule = await bench.create()
     await bench.restart_engine(monitors=False)
     row = await bench.rows.stop_agent("shop", "enough")
-    assert (capsule.is_alive, row.run, row.ended) == (False, capsule.request.run, "it exited with 0 (enough)")
+    assert (capsule.is_alive, row.run, row.end_reason) == (False, capsule.request.run, "it exited with 0 (enough)")
 
 
 async def test_viewer_invents_no_end_if_the_terminal_does_not_answer(bench):

@@ -414,7 +414,7 @@ def test_title_contains_the_counts_of_the_header(fleet: Fleet, words: str) -> No
 
 
 def test_explanation_gives_the_run_state_of_a_terminal_on_this_machine() -> None:
-    row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", ended="exit 3")
+    row = RowSnapshot("ws-a-1", "a", "a", "/a", "none", "ended_no_respawn", "a", end_reason="exit 3")
     fleet = fleet_of({"a": entry(workspace_id="ws-a-1")}, rows=MappingProxyType({row.id: row}))
     said = dict(explain_agent_state(fleet, get_roster(fleet).find("a"), NOW))
     assert said["row"] == "ws-a-1 · 'a' · shell"

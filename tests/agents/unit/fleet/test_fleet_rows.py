@@ -32,7 +32,7 @@ from sot_tui.fleet.values import (
 
 NOW = 1_780_000_000.0
 API = RowSnapshot("ws-api-1", "api", "Api", "/src/api", "none", "ready")
-OVER = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ended_no_respawn", "web-box", ended="exit 3")
+OVER = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ended_no_respawn", "web-box", end_reason="exit 3")
 
 
 def entry(seen: float = 8, host: str = "box", **said: object) -> dict[str, object]:
@@ -79,7 +79,7 @@ def test_terminal_with_a_registry_entry_has_no_separate_line(
         (API._replace(phase="starting"), State.SILENT, "no status reported yet"),
         (API._replace(phase="unreachable"), State.SILENT, "unreachable · no status reported yet"),
         (API._replace(phase="stopped"), State.ENDED, "it is not running"),
-        (API._replace(phase="ended_no_respawn", ended="exit 3"), State.ENDED, "its run has ended: exit 3"),
+        (API._replace(phase="ended_no_respawn", end_reason="exit 3"), State.ENDED, "its run has ended: exit 3"),
         (API._replace(phase="terminal", error="crashed"), State.ENDED, "it was given up: crashed"),
     ],
     ids=lambda one: one.phase if isinstance(one, RowSnapshot) else "",
@@ -115,7 +115,7 @@ def test_line_shows_ended_once_its_run_is_over_whatever_it_last_reported() -> No
 def test_blocked_agent_no_longer_needs_the_user_once_its_run_is_over() -> None:
     blocked = entry(workspace_id=OVER.id, state="blocked", summary="which?", question="which?")
     assert collect_attention_items(fleet_of(OVER, web_box=blocked), NOW) == ()
-    going = OVER._replace(phase="ready", ended="")
+    going = OVER._replace(phase="ready", end_reason="")
     assert [need.agent.address for need in collect_attention_items(fleet_of(going, web_box=blocked), NOW)] == [
         "web-box"
     ]
@@ -270,7 +270,7 @@ def test_newly_started_agent_is_starting_and_needs_nobody(rows, fields):
         (NEW, REGISTERED | {"last_seen": format_timestamp(NOW)}, 30, "No status"),
         (NEW, REGISTERED, 70, "Starting"),
         (NEW, REGISTERED, 90, "Offline"),
-        (NEW._replace(phase="ended_no_respawn", ended="exit 3"), REGISTERED, 0, "Ended"),
+        (NEW._replace(phase="ended_no_respawn", end_reason="exit 3"), REGISTERED, 0, "Ended"),
     ],
 )
 def test_new_agent_is_no_longer_starting_if_it_stays_silent_or_ends(row, fields, age, label):
