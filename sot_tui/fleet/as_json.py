@@ -161,7 +161,7 @@ def _serialize_terminal_process(row: RowSnapshot | None) -> dict[str, Any] | Non
         "program": get_terminal_program_name(row),
         "phase": row.phase,
         "ended": row.end_reason or None,
-        "error": row.error or None,
+        "error": row.start_error or None,
     }
 
 

@@ -218,7 +218,7 @@ def _describe_agent_terminal(agent: AgentView) -> str:
     parts = [terminal.id, f"'{terminal.label or terminal.slug}'", get_terminal_program_name(terminal)]
     # The summary already describes a terminal whose program has ended.
     if not describe_how_program_ended(terminal):
-        parts += [terminal.phase, terminal.end_reason, terminal.error]
+        parts += [terminal.phase, terminal.end_reason, terminal.start_error]
     if terminal.handle and not agent.is_registered:
         parts.append(f"address @{terminal.handle}")
     return " · ".join(part for part in parts if part)

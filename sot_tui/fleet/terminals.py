@@ -39,8 +39,8 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
     """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
-    why = row.error or row.end_reason
-    if row.crashed and not row.error:
+    why = row.start_error or row.end_reason
+    if row.crashed and not row.start_error:
         return f"crashed: {why}"
     return f"{_ENDED_PHASES[row.phase]}: {why}" if why else _ENDED_PHASES[row.phase]
 

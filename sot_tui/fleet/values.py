@@ -118,7 +118,7 @@ class Agent(NamedTuple):
     note: str = ""
 
 
-@json_keys(end_reason="ended")
+@json_keys(end_reason="ended", start_error="error")
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -134,7 +134,7 @@ class RowSnapshot(NamedTuple):
     """Empty if the row has no handle."""
     end_reason: str = ""
     """How the last run ended; empty while running."""
-    error: str = ""
+    start_error: str = ""
     """Why the last start failed."""
     crashed: bool = False
     """The run failed without having been asked to stop."""

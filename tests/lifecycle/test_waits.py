@@ -110,7 +110,7 @@ QUESTION = PendingAgentRequest("q", "tax", MAIL, NOW - 60, "question", "Which pr
 def test_task_whose_agent_could_not_be_resumed_is_unfinished_until_it_has_read_the_users_answer(mail, phase):
     started = {AGENT: StartedTask("task:tax", LIST, is_looked_after=True)}
     fleet = make_night(operator="me", mail=mail, check=UNCHECKED, started_tasks=started)
-    row = fleet.rows[ROW]._replace(phase="terminal", error="No space left on device")
+    row = fleet.rows[ROW]._replace(phase="terminal", start_error="No space left on device")
     assert read(fleet._replace(rows={ROW: row}))[1].phase is phase
 
 

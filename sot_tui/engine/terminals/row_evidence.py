@@ -145,7 +145,7 @@ class TerminalStateTracker:
             phase=row.phase.value,
             handle=self._rows.addresses.get_mail_address(row),
             end_reason=row.ended,
-            error=row.activation_error,
+            start_error=row.activation_error,
             crashed=row.crashed,
             since=row.ended_at,
             folder=row.folder,

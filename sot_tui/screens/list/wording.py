@@ -64,8 +64,8 @@ def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
 
 def describe_how_agent_exited(row: RowSnapshot) -> str:
     """Return a short description of how an agent's process ended, such as "Crashed (exit 1)"."""
-    if row.error:
-        return f"Could not run: {row.error}"
+    if row.start_error:
+        return f"Could not run: {row.start_error}"
     if ENDED_BY_USER in row.end_reason:
         return "Ended by you"
     match = _CODE.search(row.end_reason)

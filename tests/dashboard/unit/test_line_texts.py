@@ -73,7 +73,7 @@ async def test_list_is_not_presented_as_complete_if_the_address_book_is_unreadab
     ("prepare", "words"),
     [
         (lambda _: None, "Crashed"),
-        (lambda scene: change_row(scene, "api", error="no such program"), "Could not run"),
+        (lambda scene: change_row(scene, "api", start_error="no such program"), "Could not run"),
         (lambda scene: scene.interrupt("api"), "in the middle of a turn"),
     ],
 )
@@ -117,7 +117,7 @@ async def test_line_of_a_long_silent_working_agent_is_shown_as_doubtful():
 async def test_no_escape_in_a_title_project_branch_or_summary_is_drawn():
     window = Window({"api": "o", "web": "o", "zoo": "o"})
     change(window.scene, git={"/src/api": GitStatus(NOW, "/src/api", base=HOSTILE, is_merged=True)})
-    change_row(window.scene, "web", phase="ended_no_respawn", error=HOSTILE)
+    change_row(window.scene, "web", phase="ended_no_respawn", start_error=HOSTILE)
     for name in ("api", "web"):
         assert "␛" in entry_text.collect_entry_text(window.state, window.entry(name)).summary
     change_row(window.scene, "api", label=HOSTILE, root=f"/src/{HOSTILE}", handle="")
@@ -137,7 +137,7 @@ async def test_pane_shows_a_question_that_is_not_in_the_terminal_and_draws_no_es
     asking = entry(workspace_id="api", state="blocked", question=HOSTILE, summary=HOSTILE)
     change(window.scene, registry_entries={**window.scene.fleet.registry_entries, **agents({"api-box": asking})})
     change_row(window.scene, "api", title=HOSTILE, report=StatusReport())
-    change_row(window.scene, "docs", error=HOSTILE)
+    change_row(window.scene, "docs", start_error=HOSTILE)
     shown = window.scene.fleet
     asks = window.entry("api")
     failed = window.entry("docs")

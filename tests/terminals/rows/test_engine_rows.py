@@ -52,7 +52,7 @@ async def test_rows_of_a_hosting_engine_are_live_in_the_fleet_and_outlive_it(
         await eventually(lambda: "operator-box" in json.loads((comm_home / "registry.json").read_text())["agents"])
         agents = {"api-box": {"host": "box", "workspace_id": row.id, "last_seen": "2020-01-01T00:00:00Z"}}
         (comm_home / "registry.json").write_text(json.dumps({"protocol_version": 1, "agents": agents}))
-        assert engine.fleet.rows[row.id].error == ""
+        assert engine.fleet.rows[row.id].start_error == ""
     (capsule,) = find_capsules_under(f"{os.environ['XDG_STATE_HOME']}/sot/workspaces/")
     async with Engine(home, os.environ) as engine:
         await eventually(lambda: engine.fleet.rows and engine.fleet.rows[row.id].phase == "ready")

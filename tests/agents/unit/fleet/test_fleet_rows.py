@@ -80,7 +80,7 @@ def test_terminal_with_a_registry_entry_has_no_separate_line(
         (API._replace(phase="unreachable"), State.SILENT, "unreachable · no status reported yet"),
         (API._replace(phase="stopped"), State.ENDED, "it is not running"),
         (API._replace(phase="ended_no_respawn", end_reason="exit 3"), State.ENDED, "its run has ended: exit 3"),
-        (API._replace(phase="terminal", error="crashed"), State.ENDED, "it was given up: crashed"),
+        (API._replace(phase="terminal", start_error="crashed"), State.ENDED, "it was given up: crashed"),
     ],
     ids=lambda one: one.phase if isinstance(one, RowSnapshot) else "",
 )
