@@ -40,7 +40,7 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
     why = row.start_error or row.end_reason
-    if row.crashed and not row.start_error:
+    if row.has_crashed and not row.start_error:
         return f"crashed: {why}"
     return f"{_ENDED_PHASES[row.phase]}: {why}" if why else _ENDED_PHASES[row.phase]
 

@@ -118,7 +118,7 @@ class Agent(NamedTuple):
     note: str = ""
 
 
-@json_keys(end_reason="ended", start_error="error")
+@json_keys(end_reason="ended", start_error="error", has_crashed="crashed")
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -136,7 +136,7 @@ class RowSnapshot(NamedTuple):
     """How the last run ended; empty while running."""
     start_error: str = ""
     """Why the last start failed."""
-    crashed: bool = False
+    has_crashed: bool = False
     """The run failed without having been asked to stop."""
     since: float = 0.0
     """When the run ended, or when the `running` program started; 0 if unknown."""

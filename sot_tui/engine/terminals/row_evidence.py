@@ -146,7 +146,7 @@ class TerminalStateTracker:
             handle=self._rows.addresses.get_mail_address(row),
             end_reason=row.ended,
             start_error=row.activation_error,
-            crashed=row.crashed,
+            has_crashed=row.crashed,
             since=row.ended_at,
             folder=row.folder,
             takes_task=abilities.takes_task(definition),

@@ -102,7 +102,7 @@ def _build_command_environment(change: TurnEvent, marks: UserMarks, now: float) 
         "FOLDER": session.folder if session else agent.root,
         "ROW": row.id if row else "",
         "SESSION_ID": session.id if session else "",
-        "CRASHED": "1" if row and row.crashed else "",
+        "CRASHED": "1" if row and row.has_crashed else "",
     }
     return {f"SOT_{name}": sanitize_line(value, MAX_VALUE_CHARS) for name, value in variables.items()}
 

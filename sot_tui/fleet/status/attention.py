@@ -148,8 +148,8 @@ def _find_need_of_agent(fleet: Fleet, agent: AgentView, now: float) -> Attention
     # A stop that a queued "continue" will end does not need the user.
     if is_stopped and not (agent.queue.continuation and status.is_temporary_stop):
         return AttentionItem(agent, AttentionReason[state.name], status.since)
-    if row and state is State.ENDED and (row.crashed or row.interrupted):
-        why = AttentionReason.CRASHED if row.crashed else AttentionReason.INTERRUPTED
+    if row and state is State.ENDED and (row.has_crashed or row.interrupted):
+        why = AttentionReason.CRASHED if row.has_crashed else AttentionReason.INTERRUPTED
         return AttentionItem(agent, why, status.since)
     if agent.stuck_queue:
         return AttentionItem(agent, AttentionReason.UNDELIVERED, agent.stuck_queue.prompts[0].queued_at)

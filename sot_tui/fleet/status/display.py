@@ -70,7 +70,7 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
     if row is not None and state is not State.ENDED and row.phase not in ACTIVE_PHASES and not agent.is_resting:
         summary = " · ".join(filter(None, (row.phase, row.start_error, summary)))
     summary = " · ".join(filter(None, (describe_pull_request_updates(agent, state), summary)))
-    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.crashed))
+    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.has_crashed))
     return AgentDisplayStatus(state, state.value, summary, derived.since, dim)
 
 

@@ -72,7 +72,7 @@ def describe_how_agent_exited(row: RowSnapshot) -> str:
     code = ""
     if match and match[1] != "0":
         code = f" ({match[2]})" if match[2] else f" (exit {match[1]})"
-    if row.crashed:
+    if row.has_crashed:
         return f"Crashed{code}"
     return f"Ended{code}" if row.end_reason else "Not running"
 
@@ -118,7 +118,7 @@ def _describe_ended_terminal(row: RowSnapshot | None) -> str:
         return ""
     text = describe_how_agent_exited(row)
     if row.interrupted:
-        return f"{text} in the middle of a turn" if row.crashed else "Interrupted, and not running"
+        return f"{text} in the middle of a turn" if row.has_crashed else "Interrupted, and not running"
     return text
 
 

@@ -78,7 +78,7 @@ async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
     rows = (
         row("api", report=StatusReport("error", "API Error: 529 overloaded", "report", NOW - 30)),
         row("docs", report=StatusReport("working", "Running the test suite", "report", NOW - 5)),
-        row("infra", "codex", "ended_no_respawn", end_reason="it exited with 134", crashed=True),
+        row("infra", "codex", "ended_no_respawn", end_reason="it exited with 134", has_crashed=True),
         row("notes", "none", running="vim"),
     )
     async with open_fleet(

@@ -97,7 +97,7 @@ class Scene(FakeClient):
         viewer.change()
         if code in "x-":
             reason = "it exited with 134" if code == "x" else "it was ended by signal 1 (ended at the dashboard)"
-            row = row._replace(phase="ended_no_respawn", end_reason=reason, crashed=code == "x", since=NOW - age)
+            row = row._replace(phase="ended_no_respawn", end_reason=reason, has_crashed=code == "x", since=NOW - age)
             self.viewers[name] = TerminalUnavailable(reason, viewer.terminal.snapshot(0.0), NOW - age)
         previous = self.fleet
         listed = {**previous.registry_entries, **agents({handle: fields})}

@@ -123,7 +123,7 @@ NEEDS = {
     "an unseen turn that the terminal cannot report": (unseen_in(make_row(""), agent="gemini"), "DONE"),
     "an unseen turn that the terminal has seen": (unseen_in(make_row()), None),
     "a kill in a turn": (make_fleet(make_row(phase="stopped", interrupted=NOW)), "INTERRUPTED"),
-    "a crash": (make_fleet(make_row(phase="stopped", crashed=True)), "CRASHED"),
+    "a crash": (make_fleet(make_row(phase="stopped", has_crashed=True)), "CRASHED"),
     "a passing error with a retry": (make_fleet(make_row("error", says="overloaded"), queues=CONTINUING), None),
     "a dialog with a retry": (make_fleet(make_row("blocked"), queues=CONTINUING), "BLOCKED"),
     "a failed check with a retry": (make_fleet(make_row("done"), checks={"row:r": WorkCheck(will_retry=True)}), None),
@@ -241,7 +241,7 @@ def test_dialog_that_shows_one_of_two_requests_replaces_only_that_one():
 @pytest.mark.guard
 def test_list_shows_work_that_is_marked_unseen_or_has_crashed():
     assert list_agents(make_fleet(make_row()), {"row:r": {"unseen": True}}).needs == 1
-    crashed = make_fleet(make_row(phase="stopped", crashed=True), checks={"row:r": WorkCheck(CheckState.PASSED)})
+    crashed = make_fleet(make_row(phase="stopped", has_crashed=True), checks={"row:r": WorkCheck(CheckState.PASSED)})
     assert not list_agents(crashed).entries["row:r"].has_result
 
 
