@@ -334,7 +334,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         report,
         row.screen,
         agent.end_reason,
-        row.running,
+        row.foreground_program,
         row.since,
         agent.row is not None,
         session.usage,

@@ -22,7 +22,7 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
     for agent in get_roster(fleet):
         row = agent.row
         state = agent.status(now).state
-        at_prompt = state is State.SHELL and row is not None and not row.running
+        at_prompt = state is State.SHELL and row is not None and not row.foreground_program
         folder = agent.work_folder
         if row is not None and folder == agent.root:
             folder = row.root

@@ -53,7 +53,7 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
         return row.agent
     if row.runs:
         return row.runs
-    if row.running == "":  # the shell is back at its prompt, so any report is left over
+    if row.foreground_program == "":  # the shell is back at its prompt, so any report is left over
         return ""
     reporting = catalog.find_agent_by_app_name(row.report.app)
     return reporting.key if reporting else ""

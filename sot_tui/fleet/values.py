@@ -118,7 +118,7 @@ class Agent(NamedTuple):
     note: str = ""
 
 
-@json_keys(end_reason="ended", start_error="error", has_crashed="crashed")
+@json_keys(end_reason="ended", start_error="error", has_crashed="crashed", foreground_program="running")
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -139,8 +139,8 @@ class RowSnapshot(NamedTuple):
     has_crashed: bool = False
     """The run failed without having been asked to stop."""
     since: float = 0.0
-    """When the run ended, or when the `running` program started; 0 if unknown."""
-    running: str | None = None
+    """When the run ended, or when the `foreground_program` program started; 0 if unknown."""
+    foreground_program: str | None = None
     """The foreground program's name if it is not an agent; empty for a shell at its prompt."""
     report: StatusReport = NO_REPORT
     """The status that the program has reported to the terminal."""

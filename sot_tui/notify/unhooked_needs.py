@@ -144,7 +144,7 @@ def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
     inspected = (
         row
         for row in fleet.rows.values()
-        if row.end_reason or row.screen.source or row.running == "" or row.report.source == REPORT
+        if row.end_reason or row.screen.source or row.foreground_program == "" or row.report.source == REPORT
     )
     return {
         _make_dedup_key_for_open_dialog(make_terminal_agent_id(row.id))

@@ -147,7 +147,9 @@ def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
         text = _describe_ended_terminal(agent.row)
     elif state is State.SHELL:
         row = agent.row
-        text = f"Running {row.running}" if row and row.running and row.phase in ACTIVE_PHASES else ""
+        text = (
+            f"Running {row.foreground_program}" if row and row.foreground_program and row.phase in ACTIVE_PHASES else ""
+        )
     elif state is State.STALE:
         unread = agent.mail.unread
         text = f"Offline, {pluralize(unread, 'unread message')}" if unread else ""

@@ -79,7 +79,7 @@ async def test_nav_with_sessions_of_other_terminals(size, svg, txt):
         row("api", report=StatusReport("error", "API Error: 529 overloaded", "report", NOW - 30)),
         row("docs", report=StatusReport("working", "Running the test suite", "report", NOW - 5)),
         row("infra", "codex", "ended_no_respawn", end_reason="it exited with 134", has_crashed=True),
-        row("notes", "none", running="vim"),
+        row("notes", "none", foreground_program="vim"),
     )
     async with open_fleet(
         size, fleet(registry_entries={}, mail={}, sessions=sessions, rows={one.id: one for one in rows}), "enter"

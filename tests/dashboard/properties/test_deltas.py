@@ -98,7 +98,7 @@ ROW = st.builds(
     since=NUMBER,
     report=REPORT,
     screen=REPORT,
-    running=st.none() | TEXT,
+    foreground_program=st.none() | TEXT,
     last_session=st.none(),
     interrupted=NUMBER,
 )

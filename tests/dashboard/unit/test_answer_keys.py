@@ -153,5 +153,5 @@ async def test_reply_key_writes_no_prompt_if_the_agent_wants_a_text_answer_or_ta
     assert replying.list_agents_to_prompt(window.selection, accepts_free_text=False)
     assert not replying.list_agents_to_prompt(window.selection, accepts_free_text=True)
     window.scene.make_peers("api")
-    change_row(window.scene, "api", running="")
+    change_row(window.scene, "api", foreground_program="")
     assert not replying.list_agents_to_prompt(window.selection, accepts_free_text=False)

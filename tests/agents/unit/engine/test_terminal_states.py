@@ -166,7 +166,7 @@ async def test_unseen_result_is_still_unseen_after_a_restart(scene, monkeypatch)
 async def test_shell_at_its_prompt_counts_as_running_no_program(scene, monkeypatch):
     terminal = await track(scene, monkeypatch, replace(ROW, agent="none"))
     terminal.send_signs(TerminalStatus(program="bash", at_prompt=True))
-    assert terminal.shown.running == ""
+    assert terminal.shown.foreground_program == ""
 
 
 async def test_result_stays_unseen_when_its_agent_is_put_to_rest(scene, monkeypatch):

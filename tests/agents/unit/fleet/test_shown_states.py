@@ -53,7 +53,11 @@ def test_mail_notice_starts_no_turn_unless_the_session_is_clearly_idle(target, i
 
 def test_occupant_is_not_at_rest_unless_it_is_known_to_be_idle():
     agents = [make_row(state, state) for state in ("idle", "working", "blocked")]
-    others = [make_row("", "prompt", running=""), make_row("", "make", running="make"), make_row("", "silent")]
+    others = [
+        make_row("", "prompt", foreground_program=""),
+        make_row("", "make", foreground_program="make"),
+        make_row("", "silent"),
+    ]
     stopped = [make_row("error", "limited", LIMIT), make_row(name="cut", interrupted=NOW)]
     occupants = list_agent_folders_and_activity(make_fleet(*agents, *others, *stopped), NOW, {})
     assert [occupant.row for occupant in occupants if occupant.at_rest] == ["idle", "prompt"]
@@ -118,7 +122,7 @@ def test_request_whose_hook_hides_the_dialog_blocks_only_its_own_process(pid, st
 @pytest.mark.parametrize(("at_prompt", "accepts"), [(False, True), (True, False)])
 def test_shell_takes_no_prompts_after_its_agent_has_exited(at_prompt, accepts):
     left_over = StatusReport("idle", source=REPORT, app="claude-code")
-    row = make_row(agent="none", is_agent=False, report=left_over, running="" if at_prompt else None)
+    row = make_row(agent="none", is_agent=False, report=left_over, foreground_program="" if at_prompt else None)
     assert first(make_fleet(row)).accepts_prompts == accepts
 
 
