@@ -56,7 +56,9 @@ def make_queue_key(row: RowSnapshot | None, session: Session | None) -> str:
     The key stays the same when the agent registers an address or clears its conversation.
     """
     if row is not None:
-        can_prompt = session or agent_kind_in_terminal(row) in catalog.BUILT_IN or row.runs in catalog.BUILT_IN
+        can_prompt = (
+            session or agent_kind_in_terminal(row) in catalog.BUILT_IN or row.foreground_agent in catalog.BUILT_IN
+        )
         return make_terminal_agent_id(row.id) if can_prompt or row.takes_task else ""
     if session is None or session.elsewhere:
         return ""

@@ -133,8 +133,8 @@ def _find_agent_kind(agent: AgentView) -> str:
     row = agent.row
     if row is None:
         return ""
-    if row.runs:
-        return row.runs
+    if row.foreground_agent:
+        return row.foreground_agent
     return row.agent if row.is_agent else ""
 
 

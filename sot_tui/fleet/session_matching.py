@@ -109,7 +109,7 @@ def _could_session_run_in_terminal(
         return session.id == conversation and report.since <= row.since + _SKEW_SECS
     if session.id == conversation:
         return True
-    if not row.report.state or session.agent not in {agent_kind_in_terminal(row), row.runs}:
+    if not row.report.state or session.agent not in {agent_kind_in_terminal(row), row.foreground_agent}:
         return False
     if report.is_blocked and not (row.report.is_blocked or row.screen.is_blocked) and now > report.since + _SKEW_SECS:
         return False

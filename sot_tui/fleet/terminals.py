@@ -51,8 +51,8 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
         return ""
     if row.is_agent:
         return row.agent
-    if row.runs:
-        return row.runs
+    if row.foreground_agent:
+        return row.foreground_agent
     if row.foreground_program == "":  # the shell is back at its prompt, so any report is left over
         return ""
     reporting = catalog.find_agent_by_app_name(row.report.app)

@@ -118,7 +118,13 @@ class Agent(NamedTuple):
     note: str = ""
 
 
-@json_keys(end_reason="ended", start_error="error", has_crashed="crashed", foreground_program="running")
+@json_keys(
+    end_reason="ended",
+    start_error="error",
+    has_crashed="crashed",
+    foreground_program="running",
+    foreground_agent="runs",
+)
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -155,7 +161,7 @@ class RowSnapshot(NamedTuple):
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
     is_agent: bool = False
     """The row was started as an agent, not as a shell or command."""
-    runs: str = ""
+    foreground_agent: str = ""
     """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
     interrupted: float = 0.0
     """The start time of a turn that was interrupted when the run ended; 0 if there is none."""

@@ -29,7 +29,7 @@ from tests.support.screens.pictures import assert_snapshot, open_fleet
 from tests.support.screens.real_engine import OpenDashboard
 
 ANSWER = "Limits now apply **per API key**.\n\n- Anonymous calls share one bucket\n- Should they get `401` instead?"
-ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, runs="claude")
+ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, foreground_agent="claude")
 SIZES = pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
 OPTIONS = values.RenderOptions(60, 10, dict.fromkeys(view._ROLES, Style()))
 
