@@ -338,7 +338,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         row.since,
         agent.row is not None,
         session.usage,
-        row.interrupted,
+        row.interrupted_at,
         session,
         agent.is_user,
         session.elsewhere and agent.is_bare_session,

@@ -124,6 +124,7 @@ class Agent(NamedTuple):
     has_crashed="crashed",
     foreground_program="running",
     foreground_agent="runs",
+    interrupted_at="interrupted",
 )
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
@@ -163,7 +164,7 @@ class RowSnapshot(NamedTuple):
     """The row was started as an agent, not as a shell or command."""
     foreground_agent: str = ""
     """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
-    interrupted: float = 0.0
+    interrupted_at: float = 0.0
     """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
     started: float = 0.0
     """When the program in the terminal was last started; 0 if unknown."""
@@ -172,7 +173,7 @@ class RowSnapshot(NamedTuple):
     title: str = ""
     """The user's own title for that task, if it came from a list."""
     stop_reason: str = ""
-    """Why we stopped the agent's turn, at the time `interrupted`; empty if we did not."""
+    """Why we stopped the agent's turn, at the time `interrupted_at`; empty if we did not."""
     last_session: Session | None = None
     """The agent's session as it was, if we stopped the agent because its task is finished."""
     is_unchecked: bool = False

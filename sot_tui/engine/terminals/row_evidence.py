@@ -121,7 +121,7 @@ class TerminalStateTracker:
             self.turns.forget_all_terminals_except({row.id for row in rows})
         return tuple(
             self._build_terminal_state(row)._replace(
-                interrupted=self.turns.get_interrupted_turn_start(row),
+                interrupted_at=self.turns.get_interrupted_turn_start(row),
                 stop_reason=self.turns.get_stop_reason(row.id),
                 last_session=row.last_session,
                 started=row.started_at,

@@ -111,7 +111,7 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
         return TaskResult(agent, outcome, status.since or task.since, task.detail or status.summary)
     row = agent.row
     # What is left is no task, or one that was started by hand and has no checked result.
-    if status.state is State.ENDED and row and (agent.check or row.has_crashed or row.interrupted):
+    if status.state is State.ENDED and row and (agent.check or row.has_crashed or row.interrupted_at):
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
     if agent.stuck_queue:
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.paused)

@@ -140,7 +140,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
     since = status.since or 0.0
     row = agent.row
     if row and row.stop_reason and state is not State.BLOCKED:
-        return Finding(Cause.TIME_LIMIT, row.stop_reason, row.interrupted)
+        return Finding(Cause.TIME_LIMIT, row.stop_reason, row.interrupted_at)
     if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.DIALOG, status.summary, since)
     if agent.stuck_queue and not agent.end_reason:
@@ -148,7 +148,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
         return Finding(Cause.UNDELIVERED, obstacle or agent.stuck_queue.waiting, since)
     if state in _STOPS:
         return Finding(_STOPS[state], status.summary, since)
-    if row and agent.end_reason and row.interrupted:
+    if row and agent.end_reason and row.interrupted_at:
         return Finding(Cause.CUT_OFF, status.summary, since)
     if not agent.task or (has_finished and not _has_ended_before_its_mail(agent)):
         return None
@@ -184,7 +184,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
     if cause is Cause.TIME_LIMIT:  # it waits for the user, also after a reboot
         return Recovery()
     if agent.end_reason:
-        return Recovery(can_restart=bool(row.interrupted))
+        return Recovery(can_restart=bool(row.interrupted_at))
     is_new_run = row.started != task.run_started_at
     if cause is Cause.CUT_OFF:
         return Recovery(can_repeat_prompt=is_new_run)

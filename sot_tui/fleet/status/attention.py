@@ -148,7 +148,7 @@ def _find_need_of_agent(fleet: Fleet, agent: AgentView, now: float) -> Attention
     # A stop that a queued "continue" will end does not need the user.
     if is_stopped and not (agent.queue.continuation and status.is_temporary_stop):
         return AttentionItem(agent, AttentionReason[state.name], status.since)
-    if row and state is State.ENDED and (row.has_crashed or row.interrupted):
+    if row and state is State.ENDED and (row.has_crashed or row.interrupted_at):
         why = AttentionReason.CRASHED if row.has_crashed else AttentionReason.INTERRUPTED
         return AttentionItem(agent, why, status.since)
     if agent.stuck_queue:

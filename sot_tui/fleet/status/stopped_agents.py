@@ -57,7 +57,7 @@ def list_local_usage_limited_agents(fleet: Fleet, now: float) -> list[AgentView]
 
 def list_local_interrupted_agents(fleet: Fleet, now: float) -> list[AgentView]:
     """Return the local agents whose turn was interrupted, whether or not they have been restarted."""
-    agents = (get_roster(fleet).find_in_terminal(row.id) for row in fleet.rows.values() if row.interrupted)
+    agents = (get_roster(fleet).find_in_terminal(row.id) for row in fleet.rows.values() if row.interrupted_at)
     return [agent for agent in agents if agent and agent.status(now).reported in {State.INTERRUPTED, State.ENDED}]
 
 

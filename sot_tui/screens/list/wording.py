@@ -117,7 +117,7 @@ def _describe_ended_terminal(row: RowSnapshot | None) -> str:
     if row is None:
         return ""
     text = describe_how_agent_exited(row)
-    if row.interrupted:
+    if row.interrupted_at:
         return f"{text} in the middle of a turn" if row.has_crashed else "Interrupted, and not running"
     return text
 

@@ -100,7 +100,7 @@ ROW = st.builds(
     screen=REPORT,
     foreground_program=st.none() | TEXT,
     last_session=st.none(),
-    interrupted=NUMBER,
+    interrupted_at=NUMBER,
 )
 USAGE = st.builds(
     SessionUsage,

@@ -120,7 +120,7 @@ class Scene(FakeClient):
 
     def interrupt(self, *names):
         """Mark these agents' turns as interrupted."""
-        rows = {name: self.fleet.rows[name]._replace(interrupted=NOW - 300) for name in names}
+        rows = {name: self.fleet.rows[name]._replace(interrupted_at=NOW - 300) for name in names}
         self.show(self.fleet._replace(rows={**self.fleet.rows, **rows}))
 
     async def open_viewer(self, row):

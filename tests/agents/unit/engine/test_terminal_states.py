@@ -128,16 +128,16 @@ async def test_report_left_in_the_shell_of_an_old_capsule_is_ignored(scene, monk
 async def test_turn_counts_as_cut_off_if_its_agent_is_killed_or_restarted(scene, monkeypatch):
     terminal = await track(scene, monkeypatch)
     await terminal.tell("working")
-    assert not terminal.shown.interrupted
+    assert not terminal.shown.interrupted_at
     terminal.rows = []
     terminal.has_finished_startup_checks = False
     kept = [replace(ROW, phase=TerminalPhase.ENDED)]
     for terminal.rows in ([], kept):
         terminal.publish()
-    assert terminal.shown.interrupted
+    assert terminal.shown.interrupted_at
     await terminal.connect(run="2", phase=TerminalPhase.READY)
     await terminal.tell("idle")
-    assert terminal.shown.interrupted
+    assert terminal.shown.interrupted_at
 
 
 async def test_report_from_the_previous_run_does_not_hide_a_cut_off_turn(scene, monkeypatch):
@@ -145,7 +145,7 @@ async def test_report_from_the_previous_run_does_not_hide_a_cut_off_turn(scene, 
     await terminal.tell("working")
     terminal.rows = [replace(ROW, run="2")]
     terminal.publish()
-    assert terminal.shown.interrupted
+    assert terminal.shown.interrupted_at
     terminal.rows = [replace(ROW, phase=TerminalPhase.UNREACHABLE)]
     terminal.publish()
     assert terminal.shown.report.state == ""
@@ -157,7 +157,7 @@ async def test_unseen_result_is_still_unseen_after_a_restart(scene, monkeypatch)
     await terminal.tell("done")
     await terminal.connect(run="2")
     await terminal.tell("idle")
-    assert (terminal.shown.report.state, terminal.shown.interrupted) == ("done", 0)
+    assert (terminal.shown.report.state, terminal.shown.interrupted_at) == ("done", 0)
     for state in ("working", "idle"):
         await terminal.tell(state)
     assert terminal.shown.report.state == "idle", "the next turn has replaced it"
@@ -249,7 +249,7 @@ async def test_taking_over_terminals_invents_repeats_and_forgets_nothing(scene, 
         await terminals.loaded.wait()
         assert core.fleet.rows["r"].phase == "ready"
         await terminals.checked.wait()
-        assert core.fleet.rows["r"].interrupted
+        assert core.fleet.rows["r"].interrupted_at
         await manager.connect()
         terminals.mark_stopped("r", "out of time")
         assert core.fleet.rows["r"].stop_reason == "out of time"

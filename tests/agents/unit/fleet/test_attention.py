@@ -122,7 +122,7 @@ NEEDS = {
     ),
     "an unseen turn that the terminal cannot report": (unseen_in(make_row(""), agent="gemini"), "DONE"),
     "an unseen turn that the terminal has seen": (unseen_in(make_row()), None),
-    "a kill in a turn": (make_fleet(make_row(phase="stopped", interrupted=NOW)), "INTERRUPTED"),
+    "a kill in a turn": (make_fleet(make_row(phase="stopped", interrupted_at=NOW)), "INTERRUPTED"),
     "a crash": (make_fleet(make_row(phase="stopped", has_crashed=True)), "CRASHED"),
     "a passing error with a retry": (make_fleet(make_row("error", says="overloaded"), queues=CONTINUING), None),
     "a dialog with a retry": (make_fleet(make_row("blocked"), queues=CONTINUING), "BLOCKED"),
@@ -161,7 +161,7 @@ def test_line_shows_a_check_review_or_hold_that_needs_attention():
     assert "test_tax" in needs.list_items_needing_user(failed, {}, NOW)[0]["text"]
     assert AgentReview(findings=2, open_findings=2).format_badge(None, None) == "2 findings"
     queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_agent_key="row:r")
-    held = make_fleet(make_row(interrupted=NOW), queues={"row:r": queue})
+    held = make_fleet(make_row(interrupted_at=NOW), queues={"row:r": queue})
     assert build_display_status(held, first(held), NOW).summary == queue.paused
 
 

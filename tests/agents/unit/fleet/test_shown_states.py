@@ -58,7 +58,7 @@ def test_occupant_is_not_at_rest_unless_it_is_known_to_be_idle():
         make_row("", "make", foreground_program="make"),
         make_row("", "silent"),
     ]
-    stopped = [make_row("error", "limited", LIMIT), make_row(name="cut", interrupted=NOW)]
+    stopped = [make_row("error", "limited", LIMIT), make_row(name="cut", interrupted_at=NOW)]
     occupants = list_agent_folders_and_activity(make_fleet(*agents, *others, *stopped), NOW, {})
     assert [occupant.row for occupant in occupants if occupant.at_rest] == ["idle", "prompt"]
 
@@ -75,7 +75,7 @@ def test_outdated_figures_are_not_shown_as_current():
 
 def test_stopped_agents_that_are_remote_or_working_again_are_not_continued_or_announced():
     remote = make_entry(host="atlas", state=State.BLOCKED, fact="question", summary=LIMIT)
-    fleet = make_fleet(remote, make_row("working", interrupted=NOW), make_row("idle", "cut", interrupted=NOW))
+    fleet = make_fleet(remote, make_row("working", interrupted_at=NOW), make_row("idle", "cut", interrupted_at=NOW))
     assert first(fleet).status(NOW).state is State.LIMITED
     assert stopped_agents.list_local_usage_limited_agents(fleet, NOW) == []
     assert list(find_unreported_usage_limits(fleet, NOW, ())) == []
