@@ -346,7 +346,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         agent.live_secs if agent.is_registered and not row.last_session else None,
         agent.doubt_secs,
         row.phase if row.is_agent else "",
-        row.started,
+        row.started_at,
         row.stop_reason,
     )
 

@@ -6,6 +6,7 @@ from enum import Enum
 
 from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -73,6 +74,7 @@ class MergeQueueEntry(NamedTuple):
         return self.is_pending or self.state is MergeState.FAILED
 
 
+@json_keys(started_at="started")
 class MergedTask(NamedTuple):
     """A checked agent that was removed after its work was merged. Its text is untrusted."""
 
@@ -80,7 +82,7 @@ class MergedTask(NamedTuple):
     kind: str
     folder: str
     check: WorkCheck
-    started: float
+    started_at: float
     """When its terminal started; 0 if it had none."""
     commit: str = ""
     """The commit that the merge moved its target to."""

@@ -61,4 +61,4 @@ def agent_kind_in_terminal(row: RowSnapshot | None) -> str:
 
 def is_loading_conversation(row: RowSnapshot | None, session: Session | None, now: float) -> bool:
     """Return whether a resumed agent would take a prompt without the conversation that came before it."""
-    return row is not None and row.loads_conversation and not session and is_within(now, row.started, LOAD_SECS)
+    return row is not None and row.loads_conversation and not session and is_within(now, row.started_at, LOAD_SECS)

@@ -125,6 +125,7 @@ class Agent(NamedTuple):
     foreground_program="running",
     foreground_agent="runs",
     interrupted_at="interrupted",
+    started_at="started",
 )
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
@@ -166,7 +167,7 @@ class RowSnapshot(NamedTuple):
     """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
     interrupted_at: float = 0.0
     """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
-    started: float = 0.0
+    started_at: float = 0.0
     """When the program in the terminal was last started; 0 if unknown."""
     task: str = ""
     """The first line of the task that it was started with."""

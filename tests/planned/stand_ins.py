@@ -44,7 +44,7 @@ EXITED = {"phase": "ended_no_respawn", "ended": "it exited with 1"}
 def make_fleet(state=DONE, *, report=(), row=(), session=(), check=(), queue=None, **fields):
     """Return a fleet with one agent, whose turn has passed its check. The parts take changes, or None to be absent."""
     status = StatusReport(state, "", REPORT, FINISHED)._replace(**dict(report))
-    terminal = RowSnapshot(ROW, ROW, ROW, FOLDER, "claude", "ready", report=status, is_agent=True, started=STARTED)
+    terminal = RowSnapshot(ROW, ROW, ROW, FOLDER, "claude", "ready", report=status, is_agent=True, started_at=STARTED)
     terminal = terminal._replace(**{"task": "tax"} | dict(row))
     talk = Session("claude", "s1", terminal.root, row=ROW, transcript="/logs/s1", title="Round tax", answer="Done.")
     talk = talk._replace(turn_started=STARTED, finished=FINISHED)

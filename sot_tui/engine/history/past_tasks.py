@@ -109,7 +109,7 @@ def _describe_merged_tasks(fleet: Fleet) -> dict[str, PastTask]:
             project=task.check.repository.removesuffix("/.git"),
             folder=task.folder,
             outcome=LANDED,
-            began_at=task.started,
+            began_at=task.started_at,
             changed_at=_allow_for_decision(fleet, task.task_id, task.check.finished_at),
             cost=task.check.cost,
         )

@@ -74,17 +74,17 @@ class TaskRecovery:
             await self._store.save(removed=[task_id])
             return
         if agent.session and agent.session.transcript and agent.session.title:
-            self._runs_with_conversation[task_id] = agent.row.started
+            self._runs_with_conversation[task_id] = agent.row.started_at
         status = decide_agent_phase(self._core.fleet, agent, now)
         has_result = status.is_finished and not status.is_being_checked
         if has_result or ENDED_BY_USER in agent.row.end_reason or queues.has_user_removed_continue(agent):
             await self._store.save(removed=[task_id])
             return
         # A new process is working on the task, so it does not need to be prompted again.
-        if status.cause is Cause.TURN and agent.row.started != stored.run_started_at:
-            await self._store.save(stored._replace(run_started_at=agent.row.started))
+        if status.cause is Cause.TURN and agent.row.started_at != stored.run_started_at:
+            await self._store.save(stored._replace(run_started_at=agent.row.started_at))
         step = Step.LEAVE_TO_USER if status.cause is Cause.STOPPED_BY_USER else status.step
-        is_resuming = agent.row.started != stored.run_started_at and agent.status(now).is_starting
+        is_resuming = agent.row.started_at != stored.run_started_at and agent.status(now).is_starting
         if self._may_terminal_return(agent.row) or status.cause is Cause.RESUMING or is_resuming:
             self._core.get(Places).expect_turn(agent.id)
         if step not in _OUR_STEPS or step is not earlier_step or mono < since + SETTLE_SECS:
@@ -99,7 +99,7 @@ class TaskRecovery:
             await self._hold(stored, agent, f"held: {lacks}")
         else:
             await self._prompt_again(stored, agent)
-            await self._store.save(stored._replace(run_started_at=agent.row.started, restarts=stored.restarts + 1))
+            await self._store.save(stored._replace(run_started_at=agent.row.started_at, restarts=stored.restarts + 1))
 
     def _may_terminal_return(self, row: RowSnapshot) -> bool:
         """A terminal that has crashed is restarted after a pause. One that stays unreachable for longer hangs."""
@@ -146,7 +146,7 @@ class TaskRecovery:
 
         What was seen earlier in this run counts, since a killed agent loses its session before its terminal has ended.
         """
-        has_begun = agent.row is not None and self._runs_with_conversation.get(stored.task.id) == agent.row.started
+        has_begun = agent.row is not None and self._runs_with_conversation.get(stored.task.id) == agent.row.started_at
         if has_begun or not has_readable_conversation(agent):
             return CONTINUE_PROMPT
         return await build_first_prompt(self._core, stored.task, self._get_environment(stored))

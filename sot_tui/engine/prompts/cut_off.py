@@ -129,7 +129,7 @@ class CutOffDeliveries:
             return True
         # A new conversation has no log, but neither has an agent that keeps none. Only the same process's own report
         # tells them apart: it is unchanged, or is the `idle` with which the agent finished starting.
-        if agent.row.report.source != REPORT or agent.row.started >= began:
+        if agent.row.report.source != REPORT or agent.row.started_at >= began:
             return False
         if agent.row.report.since < began:
             return True

@@ -153,7 +153,7 @@ class PromptQueueWorker:
             return True
         if session and session.transcript:
             return has_gone_on(agent, prompt.continuation.stopped_turn, prompt.queued_at, self._clock.now())
-        is_restarting = agent.row is not None and agent.row.started > prompt.queued_at and status.is_starting
+        is_restarting = agent.row is not None and agent.row.started_at > prompt.queued_at and status.is_starting
         if is_restarting or status.state not in {State.WORKING, State.DONE} or (status.since or 0) <= prompt.queued_at:
             return False
         # Without a log this is a guess: Claude Code also reports work while it opens a limit's dialog.

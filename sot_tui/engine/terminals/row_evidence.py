@@ -124,7 +124,7 @@ class TerminalStateTracker:
                 interrupted_at=self.turns.get_interrupted_turn_start(row),
                 stop_reason=self.turns.get_stop_reason(row.id),
                 last_session=row.last_session,
-                started=row.started_at,
+                started_at=row.started_at,
                 task=row.task,
                 title=row.title,
                 is_unchecked=row.phase is TerminalPhase.STOPPED and not self._rows.has_finished_startup_checks,

@@ -116,7 +116,7 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
     if agent.stuck_queue:
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.paused)
     if agent.check and row and row.task and status.state not in _BY_STATE:  # its turn was stopped, or never came
-        return TaskResult(agent, TaskOutcome.STOPPED, status.since or row.started, status.summary)
+        return TaskResult(agent, TaskOutcome.STOPPED, status.since or row.started_at, status.summary)
     if status.state not in _BY_STATE or not agent.is_local:
         return None
     return TaskResult(agent, _BY_STATE[status.state], status.since or 0.0, status.summary)
@@ -147,7 +147,7 @@ def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]
             is_ongoing |= result.outcome is TaskOutcome.ASKS and bool(agent.check and not agent.check.is_final)
             at = agent.planned_task.planned_at if agent.planned_task else result.at
             if agent.check and agent.row:
-                at = _allow_late_finish(absence, agent.row.started, at)
+                at = _allow_late_finish(absence, agent.row.started_at, at)
             if at <= until and (is_ongoing or at >= int(absence.since)):
                 results.append(result)
     results += _list_merged_results(fleet, absence)
@@ -182,7 +182,7 @@ def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
     return [
         TaskResult(None, TaskOutcome.MERGED, task.check.finished_at, "", task)
         for task in list_merged_tasks(fleet)
-        if int(absence.since) <= _allow_late_finish(absence, task.started, task.check.finished_at) <= until
+        if int(absence.since) <= _allow_late_finish(absence, task.started_at, task.check.finished_at) <= until
     ]
 
 

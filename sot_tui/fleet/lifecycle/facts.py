@@ -127,7 +127,7 @@ def _is_being_read(agent: AgentView, stop: Finding | None, now: float) -> bool:
         return False
     if stop:
         return stop.cause is Cause.CUT_OFF and row.is_unchecked
-    return any(is_within(now, changed_at, SETTLE_SECS) for changed_at in (row.started, agent.status(now).since))
+    return any(is_within(now, changed_at, SETTLE_SECS) for changed_at in (row.started_at, agent.status(now).since))
 
 
 def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding | None:
@@ -154,7 +154,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
         return None
     was_interrupted = agent.session is not None and agent.session.report.kind == INTERRUPTED
     # After a reboot, the log may call a turn interrupted that nobody has stopped.
-    may_be_lost = agent.task.is_looked_after and row is not None and row.started != agent.task.run_started_at
+    may_be_lost = agent.task.is_looked_after and row is not None and row.started_at != agent.task.run_started_at
     if (was_interrupted and not may_be_lost) or (row and ENDED_BY_USER in row.end_reason):
         return Finding(Cause.STOPPED_BY_USER, since=since)
     return Finding(Cause.CUT_OFF, status.summary, since) if agent.end_reason else None
@@ -185,7 +185,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
         return Recovery()
     if agent.end_reason:
         return Recovery(can_restart=bool(row.interrupted_at))
-    is_new_run = row.started != task.run_started_at
+    is_new_run = row.started_at != task.run_started_at
     if cause is Cause.CUT_OFF:
         return Recovery(can_repeat_prompt=is_new_run)
     if cause is Cause.LIMIT:  # its "continue" was lost

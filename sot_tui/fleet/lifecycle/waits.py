@@ -79,7 +79,7 @@ def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:
         sent_at = agent.mail.newest_at
         if get_turn(agent, now).earlier_mail == sent_at:  # it has had a turn since, and left the mail unread
             return 0.0
-        is_recent = is_within(now, sent_at, MAIL_SECS) or is_within(now, agent.row.started, MAIL_SECS)
+        is_recent = is_within(now, sent_at, MAIL_SECS) or is_within(now, agent.row.started_at, MAIL_SECS)
         return sent_at if is_recent or needs_place_for_mail(fleet, agent) else 0.0
     if agent.is_resting or agent.address in fleet.mail_notice_failures:
         return 0.0

@@ -68,7 +68,7 @@ def make_value(random, field, key):
     if field == "rows":
         row = RowSnapshot(key, "shop", one_of("shop", "api"), one_of(*ROOTS), "claude", one_of("ready", "stopped"))
         row = row._replace(handle=one_of("", "", *HANDLES), beside=one_of("", "ws-1") if key != "ws-1" else "")
-        return row._replace(report=one_of(*REPORTS), is_agent=True, started=NOW - one_of(0, 900))
+        return row._replace(report=one_of(*REPORTS), is_agent=True, started_at=NOW - one_of(0, 900))
     if field == "sessions":
         conversation = key[-1] if key in CONVERSATIONS else one_of("a", "b")
         return Session("claude", conversation, one_of(*ROOTS), report=one_of(*REPORTS), title=one_of("", "Title"))

@@ -17,7 +17,7 @@ __all__ = ["simulation"]
 def test_plugin_of_a_new_agent_without_a_session_is_awaited_for_a_while(simulation, state, age, route):
     started = simulation.clock.now() + 1000  # long after the engine
     report = StatusReport(state, source=REPORT, since=started)
-    row = RowSnapshot("r", "r", "api", "/", "claude", "ready", report=report, is_agent=True, started=started)
+    row = RowSnapshot("r", "r", "api", "/", "claude", "ready", report=report, is_agent=True, started_at=started)
     fleet = Fleet(host="box", rows={"r": row})
     router = PromptRouter(simulation.make_core(fleet), KnowsBuiltInAgents(), None, None, None)
     simulation.clock.advance(1000 + age)

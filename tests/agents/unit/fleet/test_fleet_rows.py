@@ -240,7 +240,7 @@ def test_json_gives_no_age_for_a_free_registry_lock() -> None:
         assert as_json.serialize_fleet(fleet._replace(lock=lock), NOW)["registry_lock"]["age_s"] == age
 
 
-NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started=NOW - 1)
+NEW = RowSnapshot("ws-web-2", "web", "Web", "/src/web", "claude", "ready", "web-box", is_agent=True, started_at=NOW - 1)
 REGISTERED = {"host": "box", "workspace_id": NEW.id, "status": "spawning", "joined": format_timestamp(NOW - 1)}
 UNREAD = MappingProxyType({"web-box": InboxSummary(count_status=MailCountStatus.COUNTED, unread=1)})
 
@@ -249,10 +249,12 @@ UNREAD = MappingProxyType({"web-box": InboxSummary(count_status=MailCountStatus.
     ("rows", "fields"),
     [
         pytest.param([NEW], REGISTERED, id="new"),
-        pytest.param([NEW._replace(started=0.0)], REGISTERED, id="under an older daemon"),
+        pytest.param([NEW._replace(started_at=0.0)], REGISTERED, id="under an older daemon"),
         pytest.param([], REGISTERED | {"host": "far"}, id="on another machine"),
         pytest.param([NEW], entry(7200, workspace_id=NEW.id), id="run again"),
-        pytest.param([NEW._replace(phase="starting", started=0.0)], entry(7200, workspace_id=NEW.id), id="no run yet"),
+        pytest.param(
+            [NEW._replace(phase="starting", started_at=0.0)], entry(7200, workspace_id=NEW.id), id="no run yet"
+        ),
     ],
 )
 def test_newly_started_agent_is_starting_and_needs_nobody(rows, fields):
