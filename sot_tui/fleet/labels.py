@@ -145,7 +145,7 @@ def _find_title(agent: AgentView) -> str:
     if row and row.title:
         return row.title
     title = session.title if session else ""
-    task = row.task if row else ""
+    task = row.task_first_line if row else ""
     # A title that is only the shortened task says less than the task itself.
     is_cut_task = title.endswith("…") and task.startswith(title[:-1])
     has_no_conversation = not (title or (session and session.transcript))
@@ -177,7 +177,7 @@ def find_user_marks_key(fleet: Fleet, agent: AgentView, marks: UserMarks, machin
 
 def list_topics(agent: AgentView) -> tuple[str, ...]:
     """Return what is known of an agent's subject: its task's title and first line, and its conversation's title."""
-    topics = [agent.row.title, agent.row.task] if agent.row else []
+    topics = [agent.row.title, agent.row.task_first_line] if agent.row else []
     if agent.session:
         topics.append(agent.session.title)
     return tuple(filter(None, topics))

@@ -361,7 +361,7 @@ def _is_busy(entry: AgentListEntry) -> bool:
     if not entry.is_starting:
         return False
     row = entry.agent.row
-    was_started_with_task = bool(row and row.task)
+    was_started_with_task = bool(row and row.task_first_line)
     return was_started_with_task or bool(entry.agent.queue.due_prompts)
 
 
@@ -420,7 +420,7 @@ def _is_starting(agent: AgentView, state: State, now: float) -> bool:
     row = agent.row
     session = agent.session
     queue = agent.queue
-    is_idle_with_task = state is State.IDLE and bool(row and row.task)
+    is_idle_with_task = state is State.IDLE and bool(row and row.task_first_line)
     if not is_idle_with_task:
         return state is State.SILENT and agent.status(now).is_starting
     if session and (session.turn_started or session.answer):  # it has begun a turn, so the task has reached it

@@ -118,7 +118,7 @@ class Roster:
     def _has_terminal(self, task: PlannedTask) -> bool:
         """Return whether a task that is being started already has its terminal, whose line then replaces the task's."""
         rows = self._fleet.rows.values() if task.note == STARTING_NOTE else ()
-        return any(row.root == task.folder and row.task and row.phase in ACTIVE_PHASES for row in rows)
+        return any(row.root == task.folder and row.task_first_line and row.phase in ACTIVE_PHASES for row in rows)
 
     @property
     def listed(self) -> list[AgentView]:
@@ -286,7 +286,7 @@ class Roster:
         return agent
 
     def _find_started_task(self, agent_id: str, row: RowSnapshot) -> StartedTask | None:
-        task = self._starting.get(row.root) if row.task else None
+        task = self._starting.get(row.root) if row.task_first_line else None
         if task:  # its terminal is stored with it only once the start is complete
             return StartedTask(task.id, identify_list(task), is_looked_after=True, prompt_id=task.prompt_id)
         return self._fleet.started_tasks.get(agent_id)

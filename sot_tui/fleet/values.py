@@ -126,6 +126,7 @@ class Agent(NamedTuple):
     foreground_agent="runs",
     interrupted_at="interrupted",
     started_at="started",
+    task_first_line="task",
 )
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
@@ -169,7 +170,7 @@ class RowSnapshot(NamedTuple):
     """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
     started_at: float = 0.0
     """When the program in the terminal was last started; 0 if unknown."""
-    task: str = ""
+    task_first_line: str = ""
     """The first line of the task that it was started with."""
     title: str = ""
     """The user's own title for that task, if it came from a list."""

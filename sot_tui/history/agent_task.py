@@ -42,7 +42,7 @@ def find_transcript(home: CommHome, environ: Mapping[str, str], agent: AgentView
 
 def read_task(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> str:
     """Return the whole task that an agent was started with, or as much of it as is known. Blocks."""
-    first_line = agent.row.task if agent.row else ""
+    first_line = agent.row.task_first_line if agent.row else ""
     prompt = ""
     with suppress(OSError):
         kind, path, conversation = find_transcript(home, environ, agent)

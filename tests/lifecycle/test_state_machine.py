@@ -209,7 +209,9 @@ def to_fleet(tasks):
         is_finished = task.turn == "finished"
         is_unseen = is_finished and not (task.is_seen or task.declares_wait)
         reported = {"running": WORKING, "dialog": BLOCKED, "failed": ERROR}.get(task.turn, DONE if is_unseen else IDLE)
-        row = RowSnapshot(name, name, name, f"/src/{name}", "claude", "ready", handle=name, is_agent=True, task=name)
+        row = RowSnapshot(
+            name, name, name, f"/src/{name}", "claude", "ready", handle=name, is_agent=True, task_first_line=name
+        )
         row = row._replace(report=StatusReport(reported, "", REPORT, task.turn_at), started_at=START - 900)
         parts["rows"][name] = row._replace(interrupted_at=task.turn_at if task.turn == "killed" else 0.0)
         parts["agents"][name] = Agent(

@@ -54,6 +54,6 @@ def test_starting_task_has_one_line():
     task = PlannedTask("task:1", "a", "/shop", "/shop", "/wt", "a", "claude", note=STARTING_NOTE)
     fleet = Fleet("/comm", "box", planned_tasks={task.id: task})
     assert [line.id for line in get_roster(fleet).listed] == [task.id]
-    row = RowSnapshot("ws-a", "a", "a", "/wt", "claude", "starting", task="a")
+    row = RowSnapshot("ws-a", "a", "a", "/wt", "claude", "starting", task_first_line="a")
     assert [line.row for line in get_roster(fleet._replace(rows={row.id: row})).listed] == [row]
     assert [line.id for line in get_roster(fleet._replace(rows={})).listed] == [task.id]

@@ -115,7 +115,9 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
     if agent.stuck_queue:
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.paused)
-    if agent.check and row and row.task and status.state not in _BY_STATE:  # its turn was stopped, or never came
+    if (
+        agent.check and row and row.task_first_line and status.state not in _BY_STATE
+    ):  # its turn was stopped, or never came
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or row.started_at, status.summary)
     if status.state not in _BY_STATE or not agent.is_local:
         return None

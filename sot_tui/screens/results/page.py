@@ -126,7 +126,7 @@ def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list
     if agent.planned_task:
         exchanges = [Exchange(agent.planned_task.text)]
     elif not exchanges and agent.row:
-        exchanges = [Exchange(agent.row.task)]
+        exchanges = [Exchange(agent.row.task_first_line)]
     parts = []
     for number, exchange in enumerate(exchanges):
         failure = describe_failure_in_prompt(exchange.prompt)

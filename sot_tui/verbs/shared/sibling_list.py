@@ -50,7 +50,7 @@ def _describe_started_task(fleet: Fleet, sibling: StoredTask, now: float) -> str
     if agent is None or agent.row is None:
         return f"  @{name}  [unknown]  {sibling.task.title}"
     phase = decide_agent_phase(fleet, agent, now).phase
-    return f"  @{name}  [{phase.label}]  {sibling.task.title or agent.row.task}"
+    return f"  @{name}  [{phase.label}]  {sibling.task.title or agent.row.task_first_line}"
 
 
 def _describe_changed_files(folder: str, timeout: float) -> str:

@@ -70,7 +70,10 @@ class Night(Scene):
             fleet = self.fleet
             handle = f"{name}-box"
             agents = {**fleet.registry_entries, handle: fleet.registry_entries[handle]._replace(root=before.root)}
-            rows = {**fleet.rows, name: fleet.rows[name]._replace(root=before.root, task=before.task)}
+            rows = {
+                **fleet.rows,
+                name: fleet.rows[name]._replace(root=before.root, task_first_line=before.task_first_line),
+            }
             self.show(fleet._replace(registry_entries=agents, rows=rows))
 
     def _add_planned_task(self, number, project, name, text, note, parent):
@@ -110,7 +113,7 @@ class Night(Scene):
                     **fleet.registry_entries,
                     handle: fleet.registry_entries[handle]._replace(root=folder),
                 },
-                rows={**fleet.rows, row: fleet.rows[row]._replace(root=folder, task=text)},
+                rows={**fleet.rows, row: fleet.rows[row]._replace(root=folder, task_first_line=text)},
                 sessions={**fleet.sessions, f"row:{row}": session},
                 git={**fleet.git, folder: git},
                 checks={**fleet.checks, f"row:{row}": check if is_done else WorkCheck()},

@@ -164,7 +164,7 @@ async def test_warning_is_never_shortened_to_ok(size):
 def test_agent_is_starting_rather_than_idle_until_its_task_reaches_it():
     scene = Scene({"shop": "o"})
     row = scene.fleet.rows["shop"]._replace(
-        task="Round tax", started_at=NOW - 1, report=StatusReport(IDLE, "", REPORT, NOW)
+        task_first_line="Round tax", started_at=NOW - 1, report=StatusReport(IDLE, "", REPORT, NOW)
     )
     fleet = scene.fleet._replace(rows={"shop": row})
     lines = [build_agent_list_snapshot(fleet, UserMarks(), now).entries["row:shop"] for now in (NOW, NOW + 300)]
