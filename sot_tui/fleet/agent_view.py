@@ -332,7 +332,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         agent.link,
         session_report,
         report,
-        row.screen,
+        row.screen_report,
         agent.end_reason,
         row.foreground_program,
         row.since,

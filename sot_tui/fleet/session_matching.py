@@ -111,7 +111,11 @@ def _could_session_run_in_terminal(
         return True
     if not row.report.state or session.agent not in {agent_kind_in_terminal(row), row.foreground_agent}:
         return False
-    if report.is_blocked and not (row.report.is_blocked or row.screen.is_blocked) and now > report.since + _SKEW_SECS:
+    if (
+        report.is_blocked
+        and not (row.report.is_blocked or row.screen_report.is_blocked)
+        and now > report.since + _SKEW_SECS
+    ):
         return False
     earlier = fleet.sessions.get(make_terminal_agent_id(row.id))
     if earlier and not earlier.elsewhere:  # the agent runs locally and has just removed its file

@@ -127,6 +127,7 @@ class Agent(NamedTuple):
     interrupted_at="interrupted",
     started_at="started",
     task_first_line="task",
+    screen_report="screen",
 )
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
@@ -153,7 +154,7 @@ class RowSnapshot(NamedTuple):
     """The foreground program's name if it is not an agent; empty for a shell at its prompt."""
     report: StatusReport = NO_REPORT
     """The status that the program has reported to the terminal."""
-    screen: StatusReport = NO_REPORT
+    screen_report: StatusReport = NO_REPORT
     """The status read from the screen: a dialog, or hints from an agent that sends no reports.
 
     Has no source until read.

@@ -144,12 +144,12 @@ def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
     inspected = (
         row
         for row in fleet.rows.values()
-        if row.end_reason or row.screen.source or row.foreground_program == "" or row.report.source == REPORT
+        if row.end_reason or row.screen_report.source or row.foreground_program == "" or row.report.source == REPORT
     )
     return {
         _make_dedup_key_for_open_dialog(make_terminal_agent_id(row.id))
         for row in inspected
-        if not (row.screen.is_blocked or row.report.is_blocked)
+        if not (row.screen_report.is_blocked or row.report.is_blocked)
     }
 
 

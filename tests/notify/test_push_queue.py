@@ -109,7 +109,9 @@ def test_screen_dialog_is_not_a_new_need_when_seen_again_or_after_its_agent_ends
     shown = Scene({"api": "o"}).fleet
     keys = set()
     for age in (60, 30):
-        row = shown.rows["api"]._replace(report=StatusReport(), screen=StatusReport("blocked", "?", SCREEN, NOW - age))
+        row = shown.rows["api"]._replace(
+            report=StatusReport(), screen_report=StatusReport("blocked", "?", SCREEN, NOW - age)
+        )
         keys |= {push.key for push in list_pushes(shown._replace(rows={"api": row}))}
     assert len(keys) == 1
     ended = shown._replace(rows={"api": row._replace(phase="ended_no_respawn", end_reason="exit 1")})

@@ -82,7 +82,7 @@ class OpenRequests:
                     lines=(verdict.summary,),
                     options=(),
                 )
-                shown[row.id, verdict.since, verdict.summary, row.screen.summary] = PendingRequestWithAgent(
+                shown[row.id, verdict.since, verdict.summary, row.screen_report.summary] = PendingRequestWithAgent(
                     unread, agent
                 )
         self._dialogs = {key: self._dialogs.get(key, now) for key in shown}

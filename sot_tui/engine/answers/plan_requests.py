@@ -41,7 +41,7 @@ class PlanApprovalTracker:
 
     async def sync_with_proposed_plans(self, plans: Sequence[ProposedPlan], fleet: Fleet) -> None:
         """Add and remove pending requests, so that there is one for each plan whose approval menu is open."""
-        with_menu = {row.id for row in fleet.rows.values() if row.screen.kind == DialogKind.PLAN.value}
+        with_menu = {row.id for row in fleet.rows.values() if row.screen_report.kind == DialogKind.PLAN.value}
         waiting = [plan for plan in plans if not plan.row or plan.row in with_menu]
         for settled in self._pending.keys() - waiting:
             self._requests.remove(self._pending.pop(settled))

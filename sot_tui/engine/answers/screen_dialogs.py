@@ -37,7 +37,7 @@ async def read_screen_dialogs_as_requests(
         if isinstance(dialog, str):
             return None
         request_id = needs.make_attention_item_id(row.id, verdict.since, dialog.lines)
-        kind = row.screen.kind or row.report.kind or "dialog"
+        kind = row.screen_report.kind or row.report.kind or "dialog"
         labels = dialog.labels[: len(dialog.option_number_keys)]
         since = verdict.since or 0.0
         return PendingAgentRequest(

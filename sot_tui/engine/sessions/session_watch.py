@@ -193,7 +193,10 @@ class SessionWatcher:
     def _rescan_if_fleet_changed(self) -> None:
         """Request a session scan if an agent or terminal was added or removed, or a terminal's state has changed."""
         fleet = self._core.fleet
-        summary = (len(fleet.registry_entries), [(row.report.state, row.screen.kind) for row in fleet.rows.values()])
+        summary = (
+            len(fleet.registry_entries),
+            [(row.report.state, row.screen_report.kind) for row in fleet.rows.values()],
+        )
         if summary != self._fleet_summary:
             self._fleet_summary = summary
             self._look_for_missing_sessions(fleet)

@@ -170,7 +170,11 @@ class TerminalStateTracker:
             self.turns.record_turn_start_or_end(row, run.report if run.report.state else run.screen)
         runs = "" if run.definition is ANY_AGENT or run.running is not None else run.definition.key
         return state._replace(
-            since=run.since, foreground_program=run.running, report=report, screen=run.screen, foreground_agent=runs
+            since=run.since,
+            foreground_program=run.running,
+            report=report,
+            screen_report=run.screen,
+            foreground_agent=runs,
         )
 
     def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:

@@ -328,7 +328,7 @@ def _parse_terminal(payload: Any) -> RowSnapshot:
     row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
     return row._replace(
         report=report.status_report_from_json(row.report),
-        screen=report.status_report_from_json(row.screen),
+        screen_report=report.status_report_from_json(row.screen_report),
         last_session=decode_stored_or_none(Session, row.last_session),
     )
 

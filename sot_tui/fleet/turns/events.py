@@ -199,7 +199,7 @@ class TurnTracker:
         self._rests_until = min(deadlines)
         events += self._find_ended_sessions(before, earlier)
         self._left = {key for key in self._left if key in fleet.registry_entries and key not in fleet.sessions}
-        self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen.source}
+        self._unread_rows -= {row.id for row in fleet.rows.values() if row.screen_report.source}
         for limit in list(find_unreported_usage_limits(fleet, now, self._limits)):
             self._limits.add(limit.key)
             if (limit.first_agent.status(now).since or 0.0) >= self._started_at:

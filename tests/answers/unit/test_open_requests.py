@@ -190,7 +190,9 @@ async def test_lasting_dialog_is_read_once_and_again_after_an_answer(core):
 
 async def show_plan(core, terminals, screen="plan"):
     core.update_fleet(
-        rows={"api": RowSnapshot("api", "api", "api", "/src", "codex", "ready", screen=StatusReport(kind=screen))}
+        rows={
+            "api": RowSnapshot("api", "api", "api", "/src", "codex", "ready", screen_report=StatusReport(kind=screen))
+        }
     )
     tracker = PlanApprovalTracker(core.get(pending.PendingRequests), terminals, lambda: terminals)
     await tracker.sync_with_proposed_plans([PLAN], core.fleet)

@@ -97,17 +97,17 @@ async def test_dialog_seen_only_on_the_screen_is_shown_until_it_closes(scene, mo
     terminal = await track(scene, monkeypatch, replace(ROW, agent=agent))
     await terminal.tell(state)
     await terminal.draw(RUN_IT)
-    assert terminal.shown.screen.summary == "Run it?"
+    assert terminal.shown.screen_report.summary == "Run it?"
     await terminal.tell(state if state == "blocked" else "working")
     await terminal.draw(None)
-    assert not terminal.shown.screen.is_blocked
+    assert not terminal.shown.screen_report.is_blocked
 
 
 @pytest.mark.parametrize(("secs", "fields"), [(0.1, {}), (10, {"lag": 5}), (10, {"synchronizing": True})])
 async def test_dialog_that_was_read_only_once_or_is_half_drawn_is_ignored(scene, monkeypatch, secs, fields):
     terminal = await track(scene, monkeypatch)
     await terminal.draw(RUN_IT, secs, **fields)
-    assert not terminal.shown.screen.is_blocked
+    assert not terminal.shown.screen_report.is_blocked
 
 
 async def test_old_dialog_text_is_dropped_when_the_agent_reports_another_dialog(scene, monkeypatch):
@@ -116,7 +116,7 @@ async def test_old_dialog_text_is_dropped_when_the_agent_reports_another_dialog(
     await terminal.draw(RUN_IT)
     await terminal.draw(ANOTHER, 0.01, lag=5)
     await terminal.tell("blocked", "second")
-    assert terminal.shown.screen.summary == ""
+    assert terminal.shown.screen_report.summary == ""
 
 
 async def test_report_left_in_the_shell_of_an_old_capsule_is_ignored(scene, monkeypatch):
@@ -185,7 +185,7 @@ async def test_old_dialog_text_is_dropped_when_another_subagent_asks(scene, monk
     ask("first")
     await terminal.draw(RUN_IT)
     ask("second")
-    assert terminal.shown.screen.summary == ""
+    assert terminal.shown.screen_report.summary == ""
 
 
 def open_turns(scene):

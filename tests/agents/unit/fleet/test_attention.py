@@ -140,7 +140,9 @@ NEEDS = {
     ),
     "a permission that mentions a limit": (
         make_fleet(
-            make_row(report=StatusReport("blocked", kind="permission"), screen=StatusReport("blocked", kind="limit"))
+            make_row(
+                report=StatusReport("blocked", kind="permission"), screen_report=StatusReport("blocked", kind="limit")
+            )
         ),
         "BLOCKED",
     ),

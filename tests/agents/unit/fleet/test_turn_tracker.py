@@ -120,14 +120,14 @@ def test_limit_that_stops_two_agents_limits_each_and_changes_the_plan_once():
 def test_dialog_in_a_terminal_that_was_just_taken_over_is_not_reported_as_new():
     tracker = TurnTracker(EMPTY, NOW, ())
     tracker.ignore_the_past(NOW + 1, ["old"])
-    fleet = in_terminals("", 0, ids=("old", "new"), screen=StatusReport("blocked", "rm?", SCREEN, NOW + 2))
+    fleet = in_terminals("", 0, ids=("old", "new"), screen_report=StatusReport("blocked", "rm?", SCREEN, NOW + 2))
     assert [event.agent.id for event in tracker.update(fleet, NOW + 2) if event.kind is Turn.ASKS] == ["row:new"]
 
 
 @pytest.mark.guard
 def test_dialog_that_was_on_screen_before_tracking_began_is_not_reported_as_new():
     tracker = TurnTracker(make_fleet(make_row("")), NOW, {"r"})
-    asking = make_fleet(make_row("", screen=StatusReport("blocked", "Run it?", SCREEN, NOW + 1)))
+    asking = make_fleet(make_row("", screen_report=StatusReport("blocked", "Run it?", SCREEN, NOW + 1)))
     assert {event.kind for event in tracker.update(asking, NOW + 1)} <= {Turn.STIRRED, Turn.NEEDS}
 
 
@@ -184,7 +184,7 @@ def list_news(before, after, kinds=(Turn.CHANGED, Turn.ENDED, Turn.ASKS, Turn.LI
 
 
 def on_screen(says, since):
-    return make_fleet(make_row("", screen=StatusReport("blocked", says, SCREEN, NOW + since)))
+    return make_fleet(make_row("", screen_report=StatusReport("blocked", says, SCREEN, NOW + since)))
 
 
 NO_NEWS = {
