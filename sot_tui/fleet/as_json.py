@@ -112,7 +112,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "last_seen": agent.entry.last_seen or None,
         "done": agent.entry.done,
         "fact": verdict.fact or recorded_fact or None,
-        "turn_by": agent.entry.by or None,
+        "turn_by": agent.entry.turn_started_by or None,
         "mail": _serialize_mail(agent.mail),
         "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
         "waiting_prompts": [

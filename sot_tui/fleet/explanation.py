@@ -205,7 +205,9 @@ def _describe_reason_for_state(agent: AgentView, derived: DerivedAgentState) -> 
     return {
         "dialog": "its agent shows a dialog",
         "question": "it asked a question",
-        "floor": "a user started this turn" if agent.entry.by == facts.USER else "a program started this turn",
+        "floor": "a user started this turn"
+        if agent.entry.turn_started_by == facts.USER
+        else "a program started this turn",
         "waiting": "it reported that it is waiting",
         "done": "its turn ended with nothing pending",
     }.get(derived.fact, f"it reported the status {derived.reported.value}")

@@ -138,7 +138,7 @@ def parse_agent(handle: str, entry: object) -> Agent:
         state=recorded,
         summary=summary,
         fact=_find_field_that_set_state(recorded, set_facts),
-        by=_get_string_field(entry, "floor"),
+        turn_started_by=_get_string_field(entry, "floor"),
         done="done" in set_facts,
         joined=_get_string_field(entry, "joined"),
         last_seen=_get_string_field(entry, "last_seen"),

@@ -82,6 +82,7 @@ class State(Enum):
 BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
 
 
+@json_keys(turn_started_by="by")
 class Agent(NamedTuple):
     """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
@@ -101,7 +102,7 @@ class Agent(NamedTuple):
     summary: str = ""
     fact: str = ""
     """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
-    by: str = ""
+    turn_started_by: str = ""
     """Who started the running turn, `user` or `machine`; empty when none runs."""
     done: bool = False
     """Whether the `done` fact is set, regardless of the state."""
