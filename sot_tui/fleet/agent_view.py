@@ -299,7 +299,7 @@ class AgentView(_AgentParts):
     def has_unseen_result(self, now: float) -> bool:
         """Return whether it has finished work that the user has not viewed, whether or not a hook has recorded that."""
         is_unrecorded = self.entry.state in {None, State.IDLE}
-        return self.entry.done or (is_unrecorded and self.status(now).reported is State.DONE)
+        return self.entry.is_done or (is_unrecorded and self.status(now).reported is State.DONE)
 
     @property
     def evidence(self) -> AgentStateInputs:

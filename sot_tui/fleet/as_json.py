@@ -110,7 +110,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "set_aside": is_snoozed(agent),
         "live": agent.is_live(now),
         "last_seen": agent.entry.last_seen or None,
-        "done": agent.entry.done,
+        "done": agent.entry.is_done,
         "fact": verdict.fact or recorded_fact or None,
         "turn_by": agent.entry.turn_started_by or None,
         "mail": _serialize_mail(agent.mail),

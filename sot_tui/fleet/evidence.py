@@ -543,7 +543,7 @@ def _derive_state_from_registry(evidence: AgentStateInputs, source: str) -> Deri
         return DerivedAgentState(State.BLOCKED, entry.question, source, since, fact="question")
     if entry.waiting is not None:
         return DerivedAgentState(State.WAITING, entry.waiting, source, since, fact="waiting")
-    if entry.done:
+    if entry.is_done:
         summary = _summarize_answer(evidence.session) or evidence.status_note
         return DerivedAgentState(State.DONE, summary, source, since, fact="done")
     return None

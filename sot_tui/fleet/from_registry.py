@@ -139,7 +139,7 @@ def parse_agent(handle: str, entry: object) -> Agent:
         summary=summary,
         fact=_find_field_that_set_state(recorded, set_facts),
         turn_started_by=_get_string_field(entry, "floor"),
-        done="done" in set_facts,
+        is_done="done" in set_facts,
         joined=_get_string_field(entry, "joined"),
         last_seen=_get_string_field(entry, "last_seen"),
         status_at=_get_string_field(entry, "status_at"),

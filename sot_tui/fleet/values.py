@@ -82,7 +82,7 @@ class State(Enum):
 BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
 
 
-@json_keys(turn_started_by="by")
+@json_keys(turn_started_by="by", is_done="done")
 class Agent(NamedTuple):
     """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
@@ -101,11 +101,11 @@ class Agent(NamedTuple):
     """The recorded work state, or else the one derived from the facts; None if the entry has neither."""
     summary: str = ""
     fact: str = ""
-    """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
+    """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `is_done`, or empty."""
     turn_started_by: str = ""
     """Who started the running turn, `user` or `machine`; empty when none runs."""
-    done: bool = False
-    """Whether the `done` fact is set, regardless of the state."""
+    is_done: bool = False
+    """Whether the `is_done` fact is set, regardless of the state."""
     joined: str = ""
     last_seen: str = ""
     status_at: str = ""

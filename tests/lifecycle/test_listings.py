@@ -26,7 +26,7 @@ def test_list_gives_a_tasks_phase_on_a_line_of_its_own_and_keeps_the_protocols_s
     show(
         run,
         monkeypatch,
-        make_night(state=DONE, check=FAILS, registry_entries={"tax": ENTRY._replace(state=State.DONE, done=True)}),
+        make_night(state=DONE, check=FAILS, registry_entries={"tax": ENTRY._replace(state=State.DONE, is_done=True)}),
     )
     lines = run("list")[1].splitlines()
     assert lines[2].startswith("    [done]")

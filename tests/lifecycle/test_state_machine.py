@@ -220,7 +220,7 @@ def to_fleet(tasks):
             name,
             root=row.root,
             state=State.DONE if is_unseen else State.IDLE,
-            done=is_unseen,
+            is_done=is_unseen,
             waiting="for the others" if task.declares_wait else None,
             status_at=format_timestamp(task.turn_at + task.is_seen),
             last_seen=format_timestamp(START + 10**6),

@@ -93,12 +93,12 @@ async def _mark_turn_seen(context: CommandContext, command: answers.MarkTurnSeen
     fleet = core.fleet
     rows = context.get(TerminalServices).rows
     agent = get_roster(fleet).find(command.handle)
-    if agent and agent.entry.done and not agent.is_local:
+    if agent and agent.entry.is_done and not agent.is_local:
         return await context.get(RemoteScreenClient).mark_turn_seen(fleet, agent.address)
     row = agent.row if agent else None
     session = agent.session if agent else None
     # A turn that no hook has recorded is not in the registry. Only its session or terminal knows of it.
-    is_in_registry = agent is None or agent.entry.done or not agent.has_unseen_result(core.home.clock.now())
+    is_in_registry = agent is None or agent.entry.is_done or not agent.has_unseen_result(core.home.clock.now())
     if session and session.unseen:
         try:
             await core.run_in_thread(

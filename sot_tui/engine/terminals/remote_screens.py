@@ -63,7 +63,7 @@ class RemoteScreenClient:
                     f"{sanitize_line(wire.format_payload_for_error(answer.payload))}"
                 )
             )
-        if viewed and agent.done and fleet.is_host:
+        if viewed and agent.is_done and fleet.is_host:
             await self.mark_turn_seen(fleet, handle)  # the result shows up in the registry
         return RemoteAgentScreen(tuple(line[:LINE_CHARS] for line in lines[:LINES_LIMIT]))
 

@@ -160,7 +160,7 @@ def _reports_done(agent: AgentView, now: float) -> bool:
     state = agent.status(now).reported
     if state is State.BLOCKED or _has_stopped_short(agent, now):
         return False
-    return state is State.DONE or agent.entry.done
+    return state is State.DONE or agent.entry.is_done
 
 
 def _has_stopped_short(agent: AgentView, now: float) -> bool:

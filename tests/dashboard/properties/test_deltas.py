@@ -68,7 +68,7 @@ AGENT = st.builds(
     host=TEXT,
     expertise=st.tuples(TEXT, TEXT),
     state=st.none() | st.sampled_from(State),
-    done=st.booleans(),
+    is_done=st.booleans(),
 )
 REQUEST = st.builds(PendingAgentRequest, TEXT, TEXT, TEXT, NUMBER, TEXT, TEXT, st.tuples(TEXT), st.tuples(TEXT))
 ASKED = st.builds(PeerQuestion, TEXT, TEXT, TEXT, TEXT, NUMBER)

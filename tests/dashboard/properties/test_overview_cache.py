@@ -64,7 +64,7 @@ def make_value(random, field, key):
     if field == "agents":
         state = one_of(None, State.IDLE, State.WORKING, State.DONE, State.BLOCKED)
         agent = Agent(key, one_of("box", "box", "far"), one_of("", "", *TERMINALS), root=one_of(*ROOTS), state=state)
-        return agent._replace(done=state is State.DONE, last_seen=format_timestamp(NOW - one_of(0, 560, 590, 9000)))
+        return agent._replace(is_done=state is State.DONE, last_seen=format_timestamp(NOW - one_of(0, 560, 590, 9000)))
     if field == "rows":
         row = RowSnapshot(key, "shop", one_of("shop", "api"), one_of(*ROOTS), "claude", one_of("ready", "stopped"))
         row = row._replace(handle=one_of("", "", *HANDLES), beside=one_of("", "ws-1") if key != "ws-1" else "")

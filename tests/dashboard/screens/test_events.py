@@ -32,7 +32,7 @@ async def test_events_screen_shows_what_was_done_and_where_the_log_is_kept(comm_
     async with joined_dashboard(comm_home) as opened:
         opened.nav.select("anna")
         await opened.pilot.press("d")
-        await opened.until(lambda: not opened.fleet.registry_entries["anna"].done)
+        await opened.until(lambda: not opened.fleet.registry_entries["anna"].is_done)
         lines = await open_events(opened)
         told = painted(lines)
         assert [line[13:].strip() for line in told] == [

@@ -185,7 +185,7 @@ async def test_cleared_work_stays_until_the_cursor_leaves_and_backspace_brings_i
         await press(one, "backspace")
         assert one.lines.line_keys[0] == one.lines.selected_key == "row:z"
         assert "1 finished" in one.widget_text("#top")
-        assert not one.fleet.registry_entries["z-box"].done
+        assert not one.fleet.registry_entries["z-box"].is_done
         await press(one, "d")
         assert "Nobody needs you" in one.widget_text("#top")
         assert len(one.engine.commands_of_type(MarkTurnSeen)) == 1

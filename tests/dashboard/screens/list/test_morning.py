@@ -105,7 +105,7 @@ async def test_task_and_last_request_are_found_in_a_log_of_many_pages():
 @pytest.mark.slow
 async def test_seen_but_unmerged_work_stays_above_the_working_agents():
     night = Night(TASKS[4:5] + TASKS[16:17])
-    agents = {key: one._replace(done=False, state=None) for key, one in night.fleet.registry_entries.items()}
+    agents = {key: one._replace(is_done=False, state=None) for key, one in night.fleet.registry_entries.items()}
     night.show(night.fleet._replace(registry_entries=agents))
     async with open_scene(night) as opened:
         assert [row.split()[0] for row in rows_of(opened)[:3]] == ["To", "▌✓", "Working"]

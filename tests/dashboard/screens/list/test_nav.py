@@ -65,7 +65,7 @@ async def test_first_and_second_click_both_clear_done_and_nothing_else(comm_home
         # The second one is on a line that is selected already, where a list of Textual's sends another message.
         opened.nav.select("bb")
         await opened.pilot.pause()
-        assert opened.fleet.registry_entries["bb"].done
+        assert opened.fleet.registry_entries["bb"].is_done
         await opened.click_line("bb")
         await opened.until(
             lambda: opened.fleet.registry_entries["bb"].state is State.IDLE, "the second click cleared done"
@@ -79,7 +79,7 @@ async def test_click_on_an_entry_of_another_machine_writes_nothing_and_says_why(
         await opened.click_line("far")
         await opened.until(lambda: "its machine clears it" in opened.widget_text("#message"), "a reason")
         assert entry(home, "far") == before
-        assert opened.fleet.registry_entries["far"].done
+        assert opened.fleet.registry_entries["far"].is_done
 
 
 async def test_palette_offers_the_actions_that_work_here(comm_home: Path) -> None:
@@ -89,7 +89,7 @@ async def test_palette_offers_the_actions_that_work_here(comm_home: Path) -> Non
         await opened.pilot.press("ctrl+p", *"mark seen")
         await opened.until(lambda: "Mark finished work as seen" in opened.screen_text())
         await opened.pilot.press("enter")
-        await opened.until(lambda: not opened.fleet.registry_entries["aa"].done)
+        await opened.until(lambda: not opened.fleet.registry_entries["aa"].is_done)
 
 
 async def test_comm_home_is_shown_even_if_it_cannot_be_fully_set_up(comm_home: Path) -> None:
@@ -120,8 +120,8 @@ async def test_double_click_opens_the_same_line_after_its_first_click_clears_don
         await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
         assert isinstance(opened.app.screen, InboxScreen)
         assert opened.app.screen.handle == "aa"
-        await opened.until(lambda: not opened.fleet.registry_entries["aa"].done, "and done is cleared")
-        assert opened.fleet.registry_entries["bb"].done
+        await opened.until(lambda: not opened.fleet.registry_entries["aa"].is_done, "and done is cleared")
+        assert opened.fleet.registry_entries["bb"].is_done
 
 
 NO_TICK_SECS = 3600.0

@@ -154,7 +154,7 @@ async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_comma
             await leaving
             for one in (second, third):
                 await eventually(lambda one=one: one.fleet.role is EngineRole.HOST, "it goes on")  # type: ignore[misc]
-            await eventually(lambda: not third.fleet.registry_entries["anna"].done, "one engine for both")
+            await eventually(lambda: not third.fleet.registry_entries["anna"].is_done, "one engine for both")
             assert not first.parting_message
 
 

@@ -112,7 +112,7 @@ async def test_second_engine_is_read_only_and_takes_over_when_the_host_ends(comm
             await stack.aclose()
             await eventually(lambda: second.fleet.role is EngineRole.HOST, "it takes over")
             assert (await second.run_command(MarkTurnSeen("anna"))).succeeded
-            await eventually(lambda: not second.fleet.registry_entries["anna"].done, "it writes")
+            await eventually(lambda: not second.fleet.registry_entries["anna"].is_done, "it writes")
             lines = [
                 line.text
                 for line in (await second.run_command(ReadEventLog())).lines

@@ -72,8 +72,8 @@ async def test_writing_dashboard_marks_a_viewed_turn_as_seen_only_if_it_is_finis
 
     assert (await marks(), await marks(viewed=False)) == (True, False)
     assert not (await remote.client.mark_turn_seen(remote.fleet, "api")).succeeded
-    remote.agent.done = False
+    remote.agent.is_done = False
     assert not await marks()
-    remote.agent.done = True
+    remote.agent.is_done = True
     remote.fleet.is_host = False
     assert not await marks()
