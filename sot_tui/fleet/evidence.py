@@ -294,7 +294,7 @@ def _find_masking_state(evidence: AgentStateInputs, verdict: DerivedAgentState) 
     """Return the state to show in place of the reported one (you, silent or offline), or None if there is none."""
     if evidence.is_user:
         return State.YOU
-    if evidence.entry.malformed:
+    if evidence.entry.is_malformed:
         return State.SILENT
     if not verdict.is_offline:
         return None

@@ -162,7 +162,7 @@ def _describe_mail_notice_failure(failure: MailNoticeFailure, now: float) -> str
 
 def _explain_state(agent: AgentView, now: float) -> str:
     """Return the `why` line: which source gave the agent's state, when, and any reason to doubt it."""
-    if agent.entry.malformed:
+    if agent.entry.is_malformed:
         return "its entry in the address book is not a JSON object"
     if agent.is_user:
         return "this is your own address"

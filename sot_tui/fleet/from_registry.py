@@ -116,7 +116,7 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
 def parse_agent(handle: str, entry: object) -> Agent:
     """Parse a registry entry. Fields of the wrong type are treated as missing."""
     if not isinstance(entry, dict):
-        return Agent(handle, malformed=True)
+        return Agent(handle, is_malformed=True)
     recorded = _STATES_BY_NAME.get(_get_string_field(entry, "state"))
     set_facts = [
         name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False

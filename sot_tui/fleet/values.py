@@ -82,7 +82,7 @@ class State(Enum):
 BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, State.SILENT})
 
 
-@json_keys(turn_started_by="by", is_done="done")
+@json_keys(turn_started_by="by", is_done="done", is_malformed="malformed")
 class Agent(NamedTuple):
     """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
@@ -109,7 +109,7 @@ class Agent(NamedTuple):
     joined: str = ""
     last_seen: str = ""
     status_at: str = ""
-    malformed: bool = False
+    is_malformed: bool = False
     """The registry's value for this handle is not a JSON object."""
     label: str = ""
     """Always empty. The field is part of the released window protocol."""

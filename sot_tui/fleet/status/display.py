@@ -44,7 +44,7 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
     state = derived.state
     if state is State.YOU:
         return _build_status_for_users_own_inbox(agent)
-    if agent.entry.malformed:
+    if agent.entry.is_malformed:
         return AgentDisplayStatus(
             State.SILENT, State.SILENT.value, "its registry entry is not a JSON object", None, doubtful=True
         )

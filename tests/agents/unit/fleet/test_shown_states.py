@@ -103,7 +103,7 @@ def test_old_or_guessed_working_state_is_shown_as_doubtful(fleet, word):
 @pytest.mark.parametrize(
     ("part", "state"),
     [
-        (make_entry(malformed=True, last_seen=""), State.SILENT),
+        (make_entry(is_malformed=True, last_seen=""), State.SILENT),
         (make_entry(status="spawning", joined=stamp(-1000), last_seen=""), State.STALE),
         (make_row("", phase="unreachable"), State.SILENT),
     ],
