@@ -144,7 +144,7 @@ def _build_tasks(
         when=request.when if is_single or request.when.kind else StartCondition(IN_TURN),
         base=base,
         tries=request.tries,
-        review=request.review,
+        wants_review=request.review,
         name=request.name if is_single else "",
         planned_at=now,
         time_limit=max(0, request.time_limit or 0),

@@ -150,7 +150,7 @@ class TaskStart:
             for warning in warnings:
                 self._log(warning, good=False)
             await self._arrange_check()
-        if task.review:
+        if task.wants_review:
             await core.get(ReviewerService).request(task.folder, after_check=True)
         request = replace(request, size=self._stored.size, title=task.list_title)
         result = await start_terminal(core, self._rows, request, self._environ)

@@ -7,6 +7,7 @@ import os
 from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.git.check import MAX_TRIES
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
 from sot_tui.base.user_input import parse_seconds
@@ -24,6 +25,7 @@ TITLE_CHARS = 200
 STARTING_NOTE = "starting"
 
 
+@json_keys(wants_review="review")
 class PlannedTask(NamedTuple):
     """A task that has no agent and no worktree yet."""
 
@@ -41,7 +43,7 @@ class PlannedTask(NamedTuple):
     arguments: tuple[str, ...] = ()
     base: str = ""
     tries: int = 0
-    review: bool = False
+    wants_review: bool = False
     name: str = ""
     """The user's own name for it."""
     position: int = 0

@@ -46,7 +46,7 @@ def format_planned_task(task: PlannedTask, now: float) -> Content:
             choices.append("may run the check")
     if task.tries:
         choices.append(f"up to {task.tries} tries")
-    if task.review:
+    if task.wants_review:
         choices.append("then a review")
     if task.time_limit:
         choices.append(f"time limit {format_time_limit(task.time_limit)}")
