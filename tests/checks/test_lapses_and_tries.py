@@ -121,7 +121,7 @@ async def test_checks_end_and_no_old_failure_is_offered_if_the_files_keep_changi
     ],
 )
 def test_work_goes_back_only_for_a_new_failure_of_its_own_with_tries_left(state, attempt, tried, will_retry):
-    check = WorkCheck(state, tries=3, attempt=attempt, has_tries_left=True)
+    check = WorkCheck(state, max_tries=3, attempt=attempt, has_tries_left=True)
     record = CheckRecord("a", "/a", check, CheckDetails(work_tree="tree"), tried=tried)
     assert decide_next_try(record).check.will_retry is will_retry
 

@@ -128,7 +128,7 @@ class WorkDoubts(NamedTuple):
     """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
 
 
-@json_keys(project_has_no_check="project_has_none")
+@json_keys(project_has_no_check="project_has_none", max_tries="tries")
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
@@ -147,7 +147,7 @@ class WorkCheck(NamedTuple):
     changed_tests: tuple[str, ...] = ()
     """The first few of the base's tests, and files of the check itself, that the work changes or deletes."""
     attempt: int = 1
-    tries: int = 0
+    max_tries: int = 0
     """How many attempts the user allowed, counting the first."""
     will_retry: bool = False
     """The failure is on its way to the agent."""

@@ -296,7 +296,7 @@ class CheckService:
                 self._taken.add(request.folder)
             record = record._replace(is_requested=True)
             if request.tries:
-                check = record.check._replace(tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
+                check = record.check._replace(max_tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
                 record = record._replace(check=check, tried=())
         is_active = agent.id in store.records or state not in {State.SHELL, State.STALE, State.ENDED}
         if record.is_requested or (place.checks_turns and is_active):

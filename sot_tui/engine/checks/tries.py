@@ -25,7 +25,7 @@ def decide_next_try(record: CheckRecord) -> CheckRecord:
     tree = record.details.work_tree
     if not check.has_tries_left or check.state not in {CheckState.PASSED, CheckState.FAILED}:
         return record
-    if check.state is CheckState.PASSED or check.attempt >= check.tries:
+    if check.state is CheckState.PASSED or check.attempt >= check.max_tries:
         return end_tries(record)
     if endings.is_reported_question(check.turn_end.answer_end):
         return record  # our prompt would take the place of the user's answer

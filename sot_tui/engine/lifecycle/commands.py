@@ -89,7 +89,7 @@ async def _reject_task(context: CommandContext, command: RejectTask) -> CommandO
     if status.cause is Cause.MERGED:
         raise RefusedError("It has been merged; undo the merge first")
     snapshot = await _require_snapshot(context, agent)
-    has_tries = agent.check and agent.check.tries
+    has_tries = agent.check and agent.check.max_tries
     is_at_rest = not has_tries if status.is_being_checked else status.is_finished
     if agent.row and not (is_at_rest or agent.end_reason):
         ended = await context.run_command(StopAgentTerminal(agent.row.id, remove=False))

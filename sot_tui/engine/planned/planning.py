@@ -143,7 +143,7 @@ def _build_tasks(
         agent=request.agent,
         when=request.when if is_single or request.when.kind else StartCondition(IN_TURN),
         base=base,
-        tries=request.tries,
+        max_tries=request.tries,
         wants_review=request.review,
         name=request.name if is_single else "",
         planned_at=now,

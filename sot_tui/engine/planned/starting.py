@@ -168,7 +168,7 @@ class TaskStart:
             await core.pool.run(script.write_script, task.folder, task.start_folder, check)
             return
         try:
-            await core.get(CheckStore).request_checks(task.folder, task.tries)
+            await core.get(CheckStore).request_checks(task.folder, task.max_tries)
         except RefusedError as error:
             self._log(f"it will not be checked: {error.message}", good=False)
 

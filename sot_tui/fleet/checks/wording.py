@@ -23,9 +23,9 @@ def describe_check(check: WorkCheck | None, task: TaskStatus | None = None) -> s
     if check is None:
         return ""
     if check.will_retry:
-        return f"try {check.attempt + 1} of {check.tries}"
+        return f"try {check.attempt + 1} of {check.max_tries}"
     if check.state is CheckState.AFTER_TURN and check.has_tries_left:
-        return f"try {check.attempt} of {check.tries}"
+        return f"try {check.attempt} of {check.max_tries}"
     if task and (task.is_unfinished_result or task.cause is Cause.NO_CHANGES):
         return task.cause.value
     if check.state is CheckState.PASSED and (notes := _list_notes(check, task)):
@@ -175,6 +175,6 @@ def check_as_json(check: WorkCheck | None, task: TaskStatus | None) -> dict[str,
         "conflicts": None if check.conflicts is None else list(check.conflicts),
         "base_moved": check.has_base_moved,
         "attempt": check.attempt,
-        "tries": max(1, check.tries),
+        "tries": max(1, check.max_tries),
         "will_retry": check.will_retry,
     }

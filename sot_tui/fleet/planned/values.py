@@ -25,7 +25,7 @@ TITLE_CHARS = 200
 STARTING_NOTE = "starting"
 
 
-@json_keys(wants_review="review")
+@json_keys(wants_review="review", max_tries="tries")
 class PlannedTask(NamedTuple):
     """A task that has no agent and no worktree yet."""
 
@@ -42,7 +42,7 @@ class PlannedTask(NamedTuple):
     account: str = ""
     arguments: tuple[str, ...] = ()
     base: str = ""
-    tries: int = 0
+    max_tries: int = 0
     wants_review: bool = False
     name: str = ""
     """The user's own name for it."""

@@ -90,8 +90,8 @@ class CheckDialog(Dialog[bool]):
         # This dialog is about the check alone. The phase matters only because a rejected task has no landing ahead.
         task = line.task_status if line and is_rejected(line) else None
         state = describe_check(check, task)
-        if state and check and check.is_final and check.tries > 1:
-            state += f" in try {check.attempt} of {check.tries}"
+        if state and check and check.is_final and check.max_tries > 1:
+            state += f" in try {check.attempt} of {check.max_tries}"
         name = show.make_sanitized_content(line.caption if line else "It is no longer in the list", "b")
         self.set_widget_text("check-title", name + show.make_sanitized_content(f"  {state}", "$second"))
         facts = _describe_result(check, task, output)

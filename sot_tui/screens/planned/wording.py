@@ -44,8 +44,8 @@ def format_planned_task(task: PlannedTask, now: float) -> Content:
         choices.append(shlex.join(task.arguments))
         if task.allowed_check and get_adapter(task.agent).editing_mode:
             choices.append("may run the check")
-    if task.tries:
-        choices.append(f"up to {task.tries} tries")
+    if task.max_tries:
+        choices.append(f"up to {task.max_tries} tries")
     if task.wants_review:
         choices.append("then a review")
     if task.time_limit:

@@ -84,7 +84,7 @@ def make_row(**fields):
 async def test_started_task_is_running_checked_and_holds_a_slot(engine, starter, review):
     free = engine.core.get(Places).count_free_places()
     engine.terminals.listed += [make_row(root="/src/other"), make_row(beside="other")]
-    stored = await starter.start(make_task(tries=3, wants_review=review))
+    stored = await starter.start(make_task(max_tries=3, wants_review=review))
     assert (stored.stage, stored.row, stored.run_started_at) == (RUNNING, ROW, STARTED)
     assert (starter.agents, engine.prompts.sent, starter.continued) == ([FOLDER], ["tax"], [AGENT])
     assert (engine.core.get(CheckStore).requests[FOLDER].tries, starter.reviews) == (3, [(FOLDER, True)] * review)

@@ -59,8 +59,8 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
         print_result(sanitize_line(f"Agent: {describe_agents(plan.agents, shared_with)}.", 600))
         print_result(sanitize_line(f"Mode: {describe_modes(plan.agents)} (--mode).", 600))
     print_result(sanitize_line(name_machine(plan.message, machine), 600))
-    if plan.tasks[0].tries > 1:
-        print_result(f"Each task has up to {plan.tasks[0].tries} tries.")
+    if plan.tasks[0].max_tries > 1:
+        print_result(f"Each task has up to {plan.tasks[0].max_tries} tries.")
     limit = plan.tasks[0].time_limit
     print_result(
         f"A task is stopped after {topics.format_time_limit(limit)} of work (--time-limit)."

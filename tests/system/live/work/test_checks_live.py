@@ -45,7 +45,7 @@ def test_failure_goes_back_once_across_a_reboot_and_a_killed_service(machine, se
     one = PromptedAgent(machine, set_up, agent, "row")
     key = f"row:{one.terminal.id}"
     work.write_text("FAILED test_tax\n")
-    wait_for_check(key, "after_turn", tries=3)
+    wait_for_check(key, "after_turn", max_tries=3)
 
     one.prompt("round the tax")
     wait_for_check(key, "checking")
