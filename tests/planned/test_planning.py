@@ -122,7 +122,7 @@ async def test_plan_without_a_time_limit_uses_the_one_from_the_settings(engine, 
     config = SimpleNamespace(get_seconds={"time_limit": 60}.get, values={}, sources={"time_limit": SettingSource.FILE})
     engine.core.settings = SimpleNamespace(config=config)
     engine.core.settings.config.values["max_working"] = 1
-    assert (await plan("plain")).tasks[0].time_limit == 60
+    assert (await plan("plain")).tasks[0].time_limit_secs == 60
     assert (await plan("plain")).is_time_limit_set
 
 

@@ -49,7 +49,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     assert list(night.states()) == ["late", "touch", "echo-b-x"]
     window.wait_for_text("enter edit")
     planned = read_task_file(get_current_comm_home(), os.environ).planned
-    assert {task.time_limit for task in planned.values()} == {0, 7200}
+    assert {task.time_limit_secs for task in planned.values()} == {0, 7200}
 
     window.press("K")
     until(lambda: next(iter(night.states())) == "touch", night.states)

@@ -194,7 +194,7 @@ async def test_no_agent_starts_in_a_folder_that_already_exists(engine, tmp_path,
 
 @pytest.mark.parametrize(("activity", "is_due"), [("* Working", True), ("? make db", False)])
 async def test_time_limit_counts_only_working_time(engine, activity, is_due):
-    await engine.store(make_fleet(activity), StoredTask(make_task("tax", time_limit=100), RUNNING, row=ROW))
+    await engine.store(make_fleet(activity), StoredTask(make_task("tax", time_limit_secs=100), RUNNING, row=ROW))
     limits = TimeLimits(engine.core)
     assert [len(await limits._count(60)) for _ in range(2)] == [0, is_due]
 

@@ -131,7 +131,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         reading=draft.reading,
         shown_text=shown.text if shown else "",
         shown_briefing=await context.in_thread(_build_briefing, shown, tasks, choice) if shown else None,
-        time_limit=tasks[0].time_limit,
+        time_limit=tasks[0].time_limit_secs,
         is_time_limit_set=core.settings.config.sources["time_limit"] is not SettingSource.DEFAULT,
         agents=tuple(choice.agents.values()),
         installed_agents=choice.installed,

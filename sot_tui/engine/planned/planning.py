@@ -147,7 +147,7 @@ def _build_tasks(
         wants_review=request.review,
         name=request.name if is_single else "",
         planned_at=now,
-        time_limit=max(0, request.time_limit or 0),
+        time_limit_secs=max(0, request.time_limit or 0),
     )
     tasks: list[PlannedTask] = []
     for text, parent, title, *_ in listed:

@@ -81,7 +81,7 @@ class TimeLimits:
             for candidate in (*contents.tasks, *contents.finished)
             if candidate.stage == RUNNING and candidate.row
         )
-        pairs = ((stored, roster.find_in_terminal(stored.row)) for stored in started if stored.task.time_limit)
+        pairs = ((stored, roster.find_in_terminal(stored.row)) for stored in started if stored.task.time_limit_secs)
         return [(stored, agent) for stored, agent in pairs if agent]
 
     async def _count(self, elapsed: float) -> list[tuple[AgentView, int]]:
@@ -94,7 +94,7 @@ class TimeLimits:
             self._unsaved = {}
             for stored, agent in self._list_limited():
                 task_id = stored.task.id
-                limit = stored.task.time_limit
+                limit = stored.task.time_limit_secs
                 if await self._has_gone_on_by_itself(stored.row):
                     due.append((agent, limit))
                 unsaved = earlier.get(task_id, 0.0)

@@ -25,7 +25,7 @@ TITLE_CHARS = 200
 STARTING_NOTE = "starting"
 
 
-@json_keys(wants_review="review", max_tries="tries")
+@json_keys(wants_review="review", max_tries="tries", time_limit_secs="time_limit")
 class PlannedTask(NamedTuple):
     """A task that has no agent and no worktree yet."""
 
@@ -56,7 +56,7 @@ class PlannedTask(NamedTuple):
     """Since when the task has needed the user; 0 if it does not."""
     list_title: str = ""
     """The task's heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
-    time_limit: int = 0
+    time_limit_secs: int = 0
     """The seconds that the task may work before it is stopped; 0 for no limit."""
     other_agent: str = ""
     """The agent that takes it if its own cannot, as at a usage limit."""

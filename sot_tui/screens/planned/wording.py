@@ -48,8 +48,8 @@ def format_planned_task(task: PlannedTask, now: float) -> Content:
         choices.append(f"up to {task.max_tries} tries")
     if task.wants_review:
         choices.append("then a review")
-    if task.time_limit:
-        choices.append(f"time limit {format_time_limit(task.time_limit)}")
+    if task.time_limit_secs:
+        choices.append(f"time limit {format_time_limit(task.time_limit_secs)}")
     return Content("\n").join(
         [
             show.make_sanitized_content(wait[:1].upper() + wait[1:], "$error" if task.held_since else "b"),

@@ -31,7 +31,7 @@ pytestmark = [pytest.mark.guard, pytest.mark.shorten(resting, POLL_SECS=0)]
 
 SCREEN = TerminalSnapshot(None, "ready", 0, False)
 SERVER = BackgroundTask("1", WORKING, "npm start", FINISHED, command=True, port=80)
-TASK = StoredTask(make_task(time_limit=120), RUNNING, row=ROW)
+TASK = StoredTask(make_task(time_limit_secs=120), RUNNING, row=ROW)
 
 
 @pytest.fixture

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.guard
 
 SCREEN = TerminalSnapshot(None, "ready", 0, False)
 SERVER = BackgroundTask("1", WORKING, "npm start", FINISHED, command=True, port=80)
-TASK = StoredTask(make_task(time_limit=120), RUNNING, row=ROW)
+TASK = StoredTask(make_task(time_limit_secs=120), RUNNING, row=ROW)
 REASON = "stopped at its time limit of 2m"
 STOP = [REASON, "interrupt", "stop background work"]
 STOPPED = {"stop_reason": REASON, "interrupted": NOW - 60}

@@ -61,7 +61,7 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
     print_result(sanitize_line(name_machine(plan.message, machine), 600))
     if plan.tasks[0].max_tries > 1:
         print_result(f"Each task has up to {plan.tasks[0].max_tries} tries.")
-    limit = plan.tasks[0].time_limit
+    limit = plan.tasks[0].time_limit_secs
     print_result(
         f"A task is stopped after {topics.format_time_limit(limit)} of work (--time-limit)."
         if limit
