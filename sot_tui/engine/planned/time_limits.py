@@ -100,11 +100,11 @@ class TimeLimits:
                 unsaved = earlier.get(task_id, 0.0)
                 if not is_at_work(agent, now):
                     self._unsaved[task_id] = unsaved
-                elif stored.worked + unsaved + elapsed >= limit:
+                elif stored.worked_secs + unsaved + elapsed >= limit:
                     to_save[task_id] = 0.0  # if the user lets the task go on, it gets its full time again
                     due.append((agent, limit))
                 elif unsaved + elapsed >= SAVE_SECS:
-                    to_save[task_id] = stored.worked + unsaved + elapsed
+                    to_save[task_id] = stored.worked_secs + unsaved + elapsed
                 else:
                     self._unsaved[task_id] = unsaved + elapsed
             if to_save:

@@ -40,7 +40,7 @@ class KeptEnvironment(NamedTuple):
     """The names among `names` to which a new shell gives another value."""
 
 
-@json_keys(run_started_at="run_started")
+@json_keys(run_started_at="run_started", worked_secs="worked")
 class StoredTask(NamedTuple):
     """A planned task, with all that the engine needs to start it, or to pick it up again after a restart."""
 
@@ -67,7 +67,7 @@ class StoredTask(NamedTuple):
     environment: KeptEnvironment = KeptEnvironment()
     lacks: str = ""
     """What the task's environment lacked when it was held. If the user starts it all the same, this is no obstacle."""
-    worked: float = 0.0
+    worked_secs: float = 0.0
     """The seconds that count towards its time limit."""
     was_entered: bool = False
     """The user has entered its terminal, so its agent is left running."""

@@ -75,8 +75,8 @@ async def limits(engine, monkeypatch):
 
 async def test_turn_at_its_limit_is_marked_and_stopped_and_its_time_restarts(engine, limits):
     engine.show(state=WORKING)
-    assert (await limits.poll(100), engine.on_disk.tasks[0].worked) == ([], 100)
-    assert (await limits.poll(20), engine.on_disk.tasks[0].worked) == (STOP, 0)
+    assert (await limits.poll(100), engine.on_disk.tasks[0].worked_secs) == ([], 100)
+    assert (await limits.poll(20), engine.on_disk.tasks[0].worked_secs) == (STOP, 0)
 
 
 @pytest.mark.parametrize("stored", [TASK._replace(task=make_task()), TASK._replace(stage=STARTING)])
@@ -150,7 +150,7 @@ async def test_turn_after_the_first_result_counts_against_the_same_limit(engine,
     await limits.poll(100)
     await engine.plan(removed=[TASK.task.id])
     assert await limits.poll(20) == STOP
-    assert engine.on_disk.finished[0].worked == 0
+    assert engine.on_disk.finished[0].worked_secs == 0
 
 
 @pytest.mark.parametrize(("state", "calls"), [(WORKING, STOP), (IDLE, [])])
