@@ -96,11 +96,15 @@ def act_as_engine(task, rng, now):
         state = rng.choice((CheckState.PASSED, CheckState.PASSED, CheckState.FAILED, CheckState.NOT_RUN))
         lost = ("test_a.py",) if task.files and rng.random() < 0.1 else ()
         task.check = task.check._replace(
-            state=state if task.files else CheckState.NO_CHANGES, at=now, doubts=WorkDoubts(not task.files, lost)
+            state=state if task.files else CheckState.NO_CHANGES,
+            updated_at=now,
+            doubts=WorkDoubts(not task.files, lost),
         )
     elif decide_phase(to_facts(task, now)).step is Step.CHECK or (task.check.is_final and rng.random() < 0.2):
         end = TurnEnd(answer_end="Which one?", asks=task.asks)
-        task.check = WorkCheck(CheckState.CHECKING, at=now, turn=task.turn_at, finished_at=task.turn_at, turn_end=end)
+        task.check = WorkCheck(
+            CheckState.CHECKING, updated_at=now, turn=task.turn_at, finished_at=task.turn_at, turn_end=end
+        )
 
 
 def act_as_user(task, rng, now):
@@ -143,7 +147,7 @@ def to_facts(task, now, *, can_wait_end=True):
         decided_at=decision.at,
         has_turn_since_decision=task.turn_at > decision.at,
         has_answer_since_decision=task.turn_at > decision.at,
-        has_result_since_decision=task.check.at > decision.at,
+        has_result_since_decision=task.check.updated_at > decision.at,
         has_merge_since_decision=task.merge_at > decision.at,
         landing=Finding(landings[task.merge], since=task.merge_at) if task.merge in landings else None,
     )
@@ -167,7 +171,7 @@ def assert_promises(task, status, now):
     if status.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
         assert has_settled_turn or not (task.asks or task.check.doubts.lost_tests), "a question stays"
         assert has_settled_turn or not task.has_paused_prompts, "unsent prompts are not forgotten"
-        assert task.check.state is not CheckState.FAILED or (is_accepted and decision.at >= task.check.at)
+        assert task.check.state is not CheckState.FAILED or (is_accepted and decision.at >= task.check.updated_at)
     is_clean = not (task.is_pending or task.asks or task.wakes_at or task.mail_at or task.check.doubts.lost_tests)
     if is_clean and task.check.state is CheckState.PASSED and task.merge in {None, MergeState.UNDONE}:
         if is_accepted and decision.read_at >= task.turn_at:

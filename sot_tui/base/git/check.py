@@ -128,14 +128,14 @@ class WorkDoubts(NamedTuple):
     """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
 
 
-@json_keys(project_has_no_check="project_has_none", max_tries="tries")
+@json_keys(project_has_no_check="project_has_none", max_tries="tries", updated_at="at")
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
     state: CheckState = CheckState.AFTER_TURN
     summary: str = ""
     """One line: what failed, or why the check did not run."""
-    at: float = 0.0
+    updated_at: float = 0.0
     turn: float = 0.0
     """The stamp of the turn whose work was checked; 0 if unknown."""
     branch: str = ""

@@ -160,7 +160,7 @@ class CheckJobs:
                 self._store.changed.set()
                 return
             record = decide_next_try(record)
-        check = record.check._replace(at=self._core.home.clock.now())
+        check = record.check._replace(updated_at=self._core.home.clock.now())
         records[agent.id] = record._replace(check=check)
         if check.state is not CheckState.NO_CHANGES:
             line = ": ".join(filter(None, (record.folder, describe_check(check), record.details.message)))

@@ -161,7 +161,7 @@ def check_as_json(check: WorkCheck | None, task: TaskStatus | None) -> dict[str,
     return check and {
         "state": check.state.value,
         "summary": check.summary or None,
-        "at": format_timestamp(check.at) if check.at else None,
+        "at": format_timestamp(check.updated_at) if check.updated_at else None,
         "commit": check.commit or None,
         "changed_tests": list(check.changed_tests),
         "held": _explain_why_not_finished(check, task),

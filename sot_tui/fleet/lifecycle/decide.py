@@ -172,7 +172,7 @@ def _decide_finished(facts: TaskFacts) -> TaskStatus:
     check = facts.check
     landing = facts.landing
     if check and check.will_retry and not facts.has_paused_prompts:
-        return TaskStatus(Phase.WORKING, Cause.RETRY, detail=check.summary, since=check.at)
+        return TaskStatus(Phase.WORKING, Cause.RETRY, detail=check.summary, since=check.updated_at)
     status = _decide_result(facts)
     if landing and landing.cause is Cause.MERGED:
         status = _enter(Phase.LANDED, landing)
@@ -242,9 +242,9 @@ def _find_problem(facts: TaskFacts) -> Finding | None:
     answered_at = check.finished_at if check and check.is_kept else facts.turn_at
     problems = []
     if check and check.state is CheckState.FAILED:
-        problems.append(Finding(Cause.CHECK_FAILED, check.summary_with_senders, check.at))
+        problems.append(Finding(Cause.CHECK_FAILED, check.summary_with_senders, check.updated_at))
     if check and check.state is CheckState.BASE_FAILS:
-        problems.append(Finding(Cause.BASE_FAILS, check.summary, check.at))
+        problems.append(Finding(Cause.BASE_FAILS, check.summary, check.updated_at))
     if facts.question is not None:
         problems.append(Finding(Cause.QUESTION, facts.question, answered_at))
     if facts.hanging_command:

@@ -71,7 +71,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         decided_at=decision.at,
         has_turn_since_decision=not decision.covers(mark),
         has_answer_since_decision=not decision.covers(answer_mark),
-        has_result_since_decision=check is not None and not decision.knows_of(check.at),
+        has_result_since_decision=check is not None and not decision.knows_of(check.updated_at),
         has_merge_since_decision=merge is not None and not decision.knows_of(merge.since),
         landing=_find_landing(fleet, agent, check, mark),
         obstacle=_find_obstacle(fleet, agent, check, mark.stamp),
