@@ -73,7 +73,7 @@ def get_roster(fleet: Fleet) -> Roster:
 def _with_kept_answer(session: Session | None, check: WorkCheck) -> Session | None:
     """Return the session with the task's own answer, if its last turn only replied to mail and changed no file."""
     end = check.turn_end
-    if session and check.is_kept and end.answer and session.finished == check.turn:
+    if session and check.is_kept and end.answer and session.finished == check.turn_stamp:
         return session._replace(answer=end.answer, answer_end=end.answer_end)
     return session
 

@@ -128,7 +128,7 @@ class WorkDoubts(NamedTuple):
     """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
 
 
-@json_keys(project_has_no_check="project_has_none", max_tries="tries", updated_at="at")
+@json_keys(project_has_no_check="project_has_none", max_tries="tries", updated_at="at", turn_stamp="turn")
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
@@ -136,7 +136,7 @@ class WorkCheck(NamedTuple):
     summary: str = ""
     """One line: what failed, or why the check did not run."""
     updated_at: float = 0.0
-    turn: float = 0.0
+    turn_stamp: float = 0.0
     """The stamp of the turn whose work was checked; 0 if unknown."""
     branch: str = ""
     base: str = ""
@@ -171,16 +171,16 @@ class WorkCheck(NamedTuple):
     has_base_moved: bool = False
     """The result is from before its base moved. The work's own landing checks it on the new base."""
     is_kept: bool = False
-    """Mail has started `turn`, and that changed no file. The rest is about the turn that ended at `finished_at`."""
+    """Mail has started `turn_stamp`, and that changed no file. The rest is about the turn that ended at `finished_at`."""
     step: CheckStep = CheckStep.CHECK
     """Filled in for `Fleet.checks`. A stored record always has the default."""
     turn_number: int | None = None
     answer_turn_number: int | None = None
-    """The numbers of the turns at `turn` and at `finished_at`. They differ only if `is_kept`."""
+    """The numbers of the turns at `turn_stamp` and at `finished_at`. They differ only if `is_kept`."""
 
     @property
     def turn_mark(self) -> TurnMark:
-        return TurnMark(self.turn_number or 0, self.turn)
+        return TurnMark(self.turn_number or 0, self.turn_stamp)
 
     @property
     def answer_mark(self) -> TurnMark:

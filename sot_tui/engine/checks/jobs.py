@@ -185,7 +185,7 @@ class CheckJobs:
         if current is None or current._replace(commits_and_commands=inputs.commits_and_commands) != inputs:
             return False
         record = records[agent.id]
-        kept = earlier._replace(turn=record.check.turn, turn_number=record.check.turn_number, is_kept=True)
+        kept = earlier._replace(turn_stamp=record.check.turn_stamp, turn_number=record.check.turn_number, is_kept=True)
         end = record.check.turn_end
         if endings.is_reported_question(end.answer_end) and end.answer_end != earlier.turn_end.answer_end:
             return False  # the mail has raised a new question, which the earlier answer must not hide

@@ -368,7 +368,9 @@ class CheckService:
             is_only_mail = turn.is_after(earlier.turn_mark) and has_only_read_mail_since(earlier.turn_end, agent)
             earlier = earlier if is_only_mail else None
         record = record.restart(state)._replace(before_mail=earlier)
-        check = record.check._replace(updated_at=now, turn=turn.stamp, finished_at=turn.stamp or now, is_kept=False)
+        check = record.check._replace(
+            updated_at=now, turn_stamp=turn.stamp, finished_at=turn.stamp or now, is_kept=False
+        )
         check = check._replace(turn_number=turn.number, answer_turn_number=turn.number)
         check = check._replace(turn_end=read_turn_end(agent, check.turn_end))
         self._store.records[agent.id] = record._replace(check=check, reruns=0)

@@ -37,7 +37,7 @@ async def test_heading_of_a_task_that_removed_tests_says_so():
     state = WindowState(Scene({"api": "+ Done"}))
     line = state.find_agent_list_entry("api-box")
     check = WorkCheck(
-        CheckState.PASSED, turn=get_turn(line.agent, NOW).mark.stamp, doubts=WorkDoubts(lost_tests=("t",))
+        CheckState.PASSED, turn_stamp=get_turn(line.agent, NOW).mark.stamp, doubts=WorkDoubts(lost_tests=("t",))
     )
     state.client.show(state.fleet._replace(checks={line.agent.id: check}))
     assert (

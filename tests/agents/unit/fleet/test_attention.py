@@ -159,7 +159,9 @@ def test_line_is_amber_when_only_the_user_can_help(fleet, reason):
 
 @pytest.mark.guard
 def test_line_shows_a_check_review_or_hold_that_needs_attention():
-    failed = make_fleet(make_row("done"), checks={"row:r": WorkCheck(CheckState.FAILED, "test_tax", turn=NOW - 100)})
+    failed = make_fleet(
+        make_row("done"), checks={"row:r": WorkCheck(CheckState.FAILED, "test_tax", turn_stamp=NOW - 100)}
+    )
     assert "test_tax" in needs.list_items_needing_user(failed, {}, NOW)[0]["text"]
     assert AgentReview(findings=2, open_findings=2).format_badge(None, None) == "2 findings"
     queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_agent_key="row:r")
@@ -249,6 +251,6 @@ def test_list_shows_work_that_is_marked_unseen_or_has_crashed():
 
 @pytest.mark.guard
 def test_list_shows_a_failed_check_result_first():
-    checks = {"row:b": WorkCheck(CheckState.FAILED, turn=NOW - 100, merge_order=NOW)}
+    checks = {"row:b": WorkCheck(CheckState.FAILED, turn_stamp=NOW - 100, merge_order=NOW)}
     fleet = make_fleet(make_row("done", "a"), make_row("done", "b"), checks=checks)
     assert list(overview.build_agent_list_snapshot(fleet, UserMarks(), NOW).entries) == ["row:b", "row:a"]

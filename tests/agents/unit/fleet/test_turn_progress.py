@@ -41,7 +41,7 @@ def test_wait_ends_when_no_more_work_is_coming(fleet, is_due, outcome):
     [(None, "failed"), (CheckState.CHECKING, None), (CheckState.FAILED, "failed"), (CheckState.PASSED, "done")],
 )
 def test_wait_for_a_check_is_not_done_until_the_check_has_passed(state, outcome):
-    fleet = make_fleet(make_row("done"), checks={"row:r": WorkCheck(state, turn=NOW - 100)} if state else {})
+    fleet = make_fleet(make_row("done"), checks={"row:r": WorkCheck(state, turn_stamp=NOW - 100)} if state else {})
     assert (
         turn_progress.include_check(turn_progress.TurnWaitStatus("", "done"), fleet, first(fleet), NOW).outcome
         == outcome
