@@ -427,7 +427,7 @@ def _is_starting(agent: AgentView, state: State, now: float) -> bool:
         return False
     if queue.prompts:
         return bool(queue.due_prompts) and not queue.paused
-    if agent.check and agent.check.finished_at:  # without a conversation, only this tells of a finished turn
+    if agent.check and agent.check.turn_ended_at:  # without a conversation, only this tells of a finished turn
         return False
     return agent.status(now).is_starting
 

@@ -50,8 +50,8 @@ def test_excerpt_holds_the_cause_wherever_it_is(cause, position):
 
 
 def test_work_that_may_need_another_lands_after_it():
-    needy = WorkCheck(finished_at=1.0, doubts=WorkDoubts(unlanded_senders=("shop/rename",)))
-    checks = add_merge_order({"receipt": needy, "rename": WorkCheck(finished_at=9.0)})
+    needy = WorkCheck(turn_ended_at=1.0, doubts=WorkDoubts(unlanded_senders=("shop/rename",)))
+    checks = add_merge_order({"receipt": needy, "rename": WorkCheck(turn_ended_at=9.0)})
     assert checks["receipt"].merge_order > checks["rename"].merge_order
 
 

@@ -60,7 +60,7 @@ async def test_absence_survives_a_restart_and_is_not_replaced_by_a_minute_in_whi
         await wait(0, away=True)
         assert await wait(60, away=False) == night
         left = (await wait(0, away=True)).since
-        engine.core.get(CheckStore).records[AGENT] = CheckRecord(AGENT, FOLDER, WorkCheck(finished_at=left + 1))
+        engine.core.get(CheckStore).records[AGENT] = CheckRecord(AGENT, FOLDER, WorkCheck(turn_ended_at=left + 1))
         assert await wait(60, away=False) == Absence(left, left + 60)
     finally:
         await cancel_and_wait(service)
@@ -119,7 +119,7 @@ async def test_undo_resumes_only_the_conversations_of_its_landing_and_each_once(
 
 
 def test_task_that_a_landing_only_cleaned_up_is_not_counted_as_merged():
-    merged = MergedTask("tax", "claude", FOLDER, PASS._replace(finished_at=FINISHED), 0.0, "c2")
+    merged = MergedTask("tax", "claude", FOLDER, PASS._replace(turn_ended_at=FINISHED), 0.0, "c2")
     unchanged = merged._replace(check=merged.check._replace(state=CheckState.NO_CHANGES))
     assert count(Fleet()._replace(merged_tasks={"tax": merged, "report": unchanged})) == "1 merged"
 
@@ -162,5 +162,7 @@ def test_summary_counts_as_merged_neither_an_undone_task_nor_one_that_is_listed_
 
 
 def test_stacked_work_is_merged_after_its_base_even_if_it_finished_first():
-    checks = morning.add_merge_order({"base": PASS, "top": PASS._replace(branch="wt/b", base="wt/tax", finished_at=1)})
+    checks = morning.add_merge_order(
+        {"base": PASS, "top": PASS._replace(branch="wt/b", base="wt/tax", turn_ended_at=1)}
+    )
     assert checks["top"].merge_order > checks["base"].merge_order

@@ -153,7 +153,7 @@ def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_on
 
 def test_summary_has_the_cost_of_merged_tasks_unless_they_were_undone_or_finished_at_another_time():
     def task(finished_at, commit):
-        return MergedTask("shop/a", "claude", "/src/a", WorkCheck(finished_at=finished_at, cost=1.5), 0.0, commit)
+        return MergedTask("shop/a", "claude", "/src/a", WorkCheck(turn_ended_at=finished_at, cost=1.5), 0.0, commit)
 
     tasks = {"early": task(9000, "a"), "night": task(15000, "b"), "undone": task(15000, "c"), "late": task(30000, "d")}
     undone = MergeQueueEntry("1", "undone", "", "", "", state=MergeState.UNDONE, commit="c")

@@ -35,7 +35,7 @@ FOLDER = "/src/worktrees/shop-wt-tax"
 REPOSITORY = "/src/shop/.git"
 STARTED = NOW - 900
 FINISHED = NOW - 300
-PASS = WorkCheck(CheckState.PASSED, "", FINISHED, FINISHED, "wt/tax", "main", "c1", REPOSITORY, finished_at=FINISHED)
+PASS = WorkCheck(CheckState.PASSED, "", FINISHED, FINISHED, "wt/tax", "main", "c1", REPOSITORY, turn_ended_at=FINISHED)
 UNCHECKED, CHECKING, FAILS = ({"state": CheckState[name]} for name in ("AFTER_TURN", "CHECKING", "FAILED"))
 NO_TURN = {"turn_started": 0.0, "finished": 0.0, "answer": ""}
 EXITED = {"phase": "ended_no_respawn", "ended": "it exited with 1"}

@@ -21,8 +21,8 @@ def make_fleet(*commands, finished=0.0, **last):
         for name, command in zip(names, commands, strict=True)
     ]
     requests[-1] = requests[-1]._replace(**last)
-    over = fleet.checks["row:shop-wt-over"]._replace(finished_at=finished)
-    checks = dict.fromkeys(fleet.checks, over._replace(state=CheckState.AFTER_TURN, finished_at=0.0))
+    over = fleet.checks["row:shop-wt-over"]._replace(turn_ended_at=finished)
+    checks = dict.fromkeys(fleet.checks, over._replace(state=CheckState.AFTER_TURN, turn_ended_at=0.0))
     rows = {key: row._replace(report=row.report._replace(state="")) for key, row in fleet.rows.items()}
     return fleet._replace(
         requests={one.id: one for one in requests}, checks=checks | {"row:shop-wt-over": over}, rows=rows

@@ -390,14 +390,14 @@ async def test_page_of_an_unchecked_task_does_not_say_not_run_yet_while_its_land
 async def test_queue_says_that_a_task_is_fixed_once_a_later_turn_has_passed_without_conflicts():
     scene = Morning(tax="+ Done")
     key = "row:shop-wt-tax"
-    sent_at = scene.fleet.checks[key].finished_at + 1
+    sent_at = scene.fleet.checks[key].turn_ended_at + 1
     merge = MergeQueueEntry("1", key, "tax", "wt/tax", "main", state=MergeState.HANDED_BACK, text="No", since=sent_at)
     scene.show(scene.fleet._replace(merges={"1": merge}))
     scene.answers[ReadMergeOutput] = MergeOutputTail()
     async with open_scene(scene, (120, 40)) as opened:
         await press(opened, "L")
         await wait_for_texts(opened, "1 asked to fix", "Asked to fix: No")
-        scene.change_check("tax", finished_at=sent_at + 1, conflicts=())
+        scene.change_check("tax", turn_ended_at=sent_at + 1, conflicts=())
         await wait_for_texts(opened, "1 fixed", "Fixed. Press M to merge it")
         scene.change_check("tax", conflicts=("tax.py",))
         await wait_for_texts(opened, "1 asked to fix")
@@ -405,7 +405,7 @@ async def test_queue_says_that_a_task_is_fixed_once_a_later_turn_has_passed_with
 
 async def test_status_line_counts_a_fixed_task_as_the_queue_does():
     scene = Morning(tax="+ Done", vat="+ Done")
-    sent_at = scene.fleet.checks["row:shop-wt-tax"].finished_at + 1
+    sent_at = scene.fleet.checks["row:shop-wt-tax"].turn_ended_at + 1
     merges = {
         name: MergeQueueEntry(name, f"row:shop-wt-{name}", name, f"wt/{name}", "main", state=state, since=sent_at)
         for name, state in (("tax", MergeState.HANDED_BACK), ("vat", MergeState.FAILED))
@@ -413,7 +413,7 @@ async def test_status_line_counts_a_fixed_task_as_the_queue_does():
     scene.show(scene.fleet._replace(merges=merges))
     async with open_scene(scene, (120, 40)) as opened:
         await wait_for_texts(opened, "1 not merged, 1 asked to fix · L shows why")
-        scene.change_check("tax", finished_at=sent_at + 1, conflicts=())
+        scene.change_check("tax", turn_ended_at=sent_at + 1, conflicts=())
         await wait_for_texts(opened, "1 not merged, 1 fixed · L shows why")
 
 

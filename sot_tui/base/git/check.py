@@ -128,7 +128,13 @@ class WorkDoubts(NamedTuple):
     """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
 
 
-@json_keys(project_has_no_check="project_has_none", max_tries="tries", updated_at="at", turn_stamp="turn")
+@json_keys(
+    project_has_no_check="project_has_none",
+    max_tries="tries",
+    updated_at="at",
+    turn_stamp="turn",
+    turn_ended_at="finished_at",
+)
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
@@ -153,10 +159,10 @@ class WorkCheck(NamedTuple):
     """The failure is on its way to the agent."""
     has_tries_left: bool = False
     """The tries have not yet ended with a pass, with their last failure or by the user's wish."""
-    finished_at: float = 0.0
+    turn_ended_at: float = 0.0
     """When the turn ended. It stays if the same turn is checked again."""
     merge_order: float = 0.0
-    """Like `finished_at`, but later than that of the work that it is stacked on."""
+    """Like `turn_ended_at`, but later than that of the work that it is stacked on."""
     cost: float | None = None
     """The most that the agent has reported for its conversation, in dollars."""
     conflicts: tuple[str, ...] | None = None
@@ -171,12 +177,12 @@ class WorkCheck(NamedTuple):
     has_base_moved: bool = False
     """The result is from before its base moved. The work's own landing checks it on the new base."""
     is_kept: bool = False
-    """Mail has started `turn_stamp`, and that changed no file. The rest is about the turn that ended at `finished_at`."""
+    """Mail has started `turn_stamp`, and that changed no file. The rest is about the turn that ended at `turn_ended_at`."""
     step: CheckStep = CheckStep.CHECK
     """Filled in for `Fleet.checks`. A stored record always has the default."""
     turn_number: int | None = None
     answer_turn_number: int | None = None
-    """The numbers of the turns at `turn_stamp` and at `finished_at`. They differ only if `is_kept`."""
+    """The numbers of the turns at `turn_stamp` and at `turn_ended_at`. They differ only if `is_kept`."""
 
     @property
     def turn_mark(self) -> TurnMark:
@@ -184,7 +190,7 @@ class WorkCheck(NamedTuple):
 
     @property
     def answer_mark(self) -> TurnMark:
-        return TurnMark(self.answer_turn_number or 0, self.finished_at)
+        return TurnMark(self.answer_turn_number or 0, self.turn_ended_at)
 
     @property
     def summary_with_senders(self) -> str:

@@ -81,7 +81,7 @@ class AbsenceTracker:
             self._left_at = left_at if left_at and not has_said_so else now
         elif left_at:
             # Reopening the dashboard must not replace the night with a minute in which nothing happened.
-            finished = (record.check.finished_at for record in self._core.get(CheckStore).records.values())
+            finished = (record.check.turn_ended_at for record in self._core.get(CheckStore).records.values())
             if now - left_at >= LONG_ABSENCE_SECS or max(finished, default=0.0) >= int(left_at):
                 self._last = Absence(left_at, now)
             self._left_at = 0.0

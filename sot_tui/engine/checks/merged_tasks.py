@@ -55,7 +55,7 @@ class MergedTaskTracker:
                 task_id=agent.task_id,
             )
             for agent in map(get_roster(fleet).find, fleet.checks)
-            if agent and agent.check and agent.check.finished_at
+            if agent and agent.check and agent.check.turn_ended_at
         }
         for agent_id, task in earlier.items():
             listed = self._listed.get(agent_id)

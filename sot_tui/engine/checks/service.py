@@ -369,7 +369,7 @@ class CheckService:
             earlier = earlier if is_only_mail else None
         record = record.restart(state)._replace(before_mail=earlier)
         check = record.check._replace(
-            updated_at=now, turn_stamp=turn.stamp, finished_at=turn.stamp or now, is_kept=False
+            updated_at=now, turn_stamp=turn.stamp, turn_ended_at=turn.stamp or now, is_kept=False
         )
         check = check._replace(turn_number=turn.number, answer_turn_number=turn.number)
         check = check._replace(turn_end=read_turn_end(agent, check.turn_end))

@@ -84,7 +84,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
         if entry.task_status is None or agent.planned_task or entry.folder in folders or not is_in_worktree:
             continue
         folders.add(entry.folder)
-        finished_at = agent.check.finished_at if agent.check else 0.0
+        finished_at = agent.check.turn_ended_at if agent.check else 0.0
         outcome = _OUTCOME_OF_PHASE.get(entry.task_status.phase, STILL_OPEN)
         if entry.task_status.phase is Phase.ACCEPTED and entry.check and entry.check.state is CheckState.NO_CHANGES:
             outcome = NO_CHANGE
@@ -110,7 +110,7 @@ def _describe_merged_tasks(fleet: Fleet) -> dict[str, PastTask]:
             folder=task.folder,
             outcome=LANDED,
             began_at=task.started_at,
-            changed_at=_allow_for_decision(fleet, task.task_id, task.check.finished_at),
+            changed_at=_allow_for_decision(fleet, task.task_id, task.check.turn_ended_at),
             cost=task.check.cost,
         )
         for task in list_merged_tasks(fleet)

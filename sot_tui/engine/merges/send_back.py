@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 def _wait_for_next_turn(predecessor: AgentView, now: float) -> StartCondition:
     check = get_current_check(predecessor, now)
-    last_answer = check.finished_at if check else get_turn(predecessor, now).mark.stamp
+    last_answer = check.turn_ended_at if check else get_turn(predecessor, now).mark.stamp
     return StartCondition(NEXT_TURN, last_answer, predecessor.id)
 
 

@@ -106,7 +106,7 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
     outcome = _name_outcome(task) if task else None
     if check:
         outcome = outcome or _BY_CHECK.get(check.state, TaskOutcome.UNCHECKED)
-        return TaskResult(agent, outcome, check.finished_at, explain_check(check, task))
+        return TaskResult(agent, outcome, check.turn_ended_at, explain_check(check, task))
     if task and outcome and agent.is_local:
         return TaskResult(agent, outcome, status.since or task.since, task.detail or status.summary)
     row = agent.row
@@ -182,9 +182,9 @@ def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
     """List the merged tasks that finished during an absence."""
     until = absence.until or float("inf")
     return [
-        TaskResult(None, TaskOutcome.MERGED, task.check.finished_at, "", task)
+        TaskResult(None, TaskOutcome.MERGED, task.check.turn_ended_at, "", task)
         for task in list_merged_tasks(fleet)
-        if int(absence.since) <= _allow_late_finish(absence, task.started_at, task.check.finished_at) <= until
+        if int(absence.since) <= _allow_late_finish(absence, task.started_at, task.check.turn_ended_at) <= until
     ]
 
 
@@ -221,11 +221,11 @@ def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
     """Set each check's `merge_order`: when its turn finished, but after the work that it is stacked on."""
     by_branch = {(check.repository, check.branch): check for check in checks.values() if check.base}
 
-    latest = max((check.finished_at for check in checks.values()), default=0.0)
+    latest = max((check.turn_ended_at for check in checks.values()), default=0.0)
 
     def place_alone(check: WorkCheck) -> float:
         # Work that may need another's goes last, so that the halving of a failed landing does not try it without that.
-        return latest + len(checks) if check.doubts.unlanded_senders else check.finished_at
+        return latest + len(checks) if check.doubts.unlanded_senders else check.turn_ended_at
 
     def place(check: WorkCheck) -> float:
         stack = [check]

@@ -239,7 +239,7 @@ def _find_problem(facts: TaskFacts) -> Finding | None:
     """Return what keeps a result from being reviewed. An acceptance settles the problems that the user could see."""
     check = facts.check
     # A check is "kept" over later turns that only dealt with mail. The answer that counts is still the checked one.
-    answered_at = check.finished_at if check and check.is_kept else facts.turn_at
+    answered_at = check.turn_ended_at if check and check.is_kept else facts.turn_at
     problems = []
     if check and check.state is CheckState.FAILED:
         problems.append(Finding(Cause.CHECK_FAILED, check.summary_with_senders, check.updated_at))
@@ -274,12 +274,12 @@ def _describe_result(facts: TaskFacts) -> Finding:
     """Return what to say of a result without a problem: passed, unchanged, without a check, or not checked."""
     check = facts.check or WorkCheck()
     if check.state is CheckState.PASSED:
-        return Finding(Cause.PASSED, since=check.finished_at)
+        return Finding(Cause.PASSED, since=check.turn_ended_at)
     if check.state is CheckState.NO_CHANGES:
-        return Finding(Cause.NO_CHANGES, since=check.finished_at)
+        return Finding(Cause.NO_CHANGES, since=check.turn_ended_at)
     if facts.check is None or check.project_has_no_check:
         return Finding(Cause.NO_CHECK, since=facts.turn_at)
-    return Finding(Cause.NOT_CHECKED, check.summary, check.finished_at)
+    return Finding(Cause.NOT_CHECKED, check.summary, check.turn_ended_at)
 
 
 def _is_accepted(facts: TaskFacts) -> bool:

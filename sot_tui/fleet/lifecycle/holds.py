@@ -148,7 +148,7 @@ class ListHolds:
                 )
                 stops[_identify_cause(agent, status)].append(stop)
             elif agent.check:
-                finished_at = max(finished_at, agent.check.finished_at)
+                finished_at = max(finished_at, agent.check.turn_ended_at)
         return _Peers(stops, finished_at, is_at_start_up_screen)
 
 

@@ -39,7 +39,7 @@ class StartCondition(NamedTuple):
     at: float = 0.0
     """The time for `AT` and `RESET`. For `AFTER` and `MERGED`, when the wait began.
 
-    For `NEXT_TURN`, it identifies the predecessor's answer that is to be replaced (`WorkCheck.finished_at`).
+    For `NEXT_TURN`, it identifies the predecessor's answer that is to be replaced (`WorkCheck.turn_ended_at`).
     """
     name: str = ""
     """The agent or planned task to wait for, its predecessor."""

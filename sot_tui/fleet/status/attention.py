@@ -132,7 +132,7 @@ def _follow_phase(agent: AgentView, task: TaskStatus, need: AttentionItem | None
     if why not in {None, AttentionReason.DONE, AttentionReason.DEAF}:
         return need
     if task.is_finished:  # unlike a result without a problem, it stays a need after the user has looked at it
-        finished_at = agent.check.finished_at if agent.check else task.since
+        finished_at = agent.check.turn_ended_at if agent.check else task.since
         return AttentionItem(agent, AttentionReason.DONE, finished_at or None)
     return AttentionItem(agent, AttentionReason.STALLED, task.since or None)
 

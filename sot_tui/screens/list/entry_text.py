@@ -88,8 +88,8 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
     long = format_notes(fleet, line, now, narrow=False)
     short = format_notes(fleet, line, now, narrow=True)
     since = build_display_status(fleet, line.agent, now).since
-    if line.has_result and line.check and line.check.finished_at:
-        since = line.check.finished_at  # otherwise seeing the result would reset its age
+    if line.has_result and line.check and line.check.turn_ended_at:
+        since = line.check.turn_ended_at  # otherwise seeing the result would reset its age
     age = () if since is None else (StyledTextSpan(f" {show.format_age(since, now):>3}", "dim"),)
     size = _format_size(status_text.find_git_status(fleet, line)) if has_size(line) else ()
     return EntryText(word, summary, (long, short, _reduce_to_sign(short)), size, age)

@@ -104,7 +104,7 @@ class Night(Scene):
         git = GitStatus(NOW, folder, f"/src/{project}/.git", f"wt/{name}", "1" * 40, base, True, 1, 0, True)
         git = git._replace(totals=sum_changed_files_and_lines(files), largest_files=files, version=name)
         check = WorkCheck(
-            CheckState.PASSED, "", at, at, git.branch, base, "", git.common, finished_at=at, merge_order=at
+            CheckState.PASSED, "", at, at, git.branch, base, "", git.common, turn_ended_at=at, merge_order=at
         )
         check = check._replace(state=CheckState.FAILED, summary=FAILURE) if activity[0] == "!" else check
         self.show(
