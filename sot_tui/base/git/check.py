@@ -99,10 +99,11 @@ class PassEvidence(NamedTuple):
         return self.search.changes if self.search else ()
 
 
+@json_keys(began_at="began")
 class TurnEnd(NamedTuple):
     """How the checked turn ended. All text is untrusted."""
 
-    began: float = 0.0
+    began_at: float = 0.0
     answer_end: str = ""
     asks: bool = False
     hanging_command: str = ""

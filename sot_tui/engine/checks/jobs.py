@@ -212,7 +212,9 @@ class CheckJobs:
             "reuse_pass": reuse_pass,
             "keep_result": record.is_base_unread,
             "find_untested": record.finds_untested,
-            "task_period": (record.check.turn_end.began, record.check.turn_ended_at) if record.is_requested else None,
+            "task_period": (record.check.turn_end.began_at, record.check.turn_ended_at)
+            if record.is_requested
+            else None,
         }
         self._set_progress(agent.id, "Starting", ())
         try:
