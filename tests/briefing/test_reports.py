@@ -107,7 +107,7 @@ def test_question_that_was_asked_by_mail_is_answered_by_mail():
 
 def test_check_remembers_a_question_that_is_too_far_back_in_the_log():
     agent = make_agent(session={"answer_end": "SITREP: noted", "is_mail_turn": True})
-    assert read_turn_end(agent, TurnEnd(STARTED, QUESTION, asks=True)).asks
+    assert read_turn_end(agent, TurnEnd(STARTED, QUESTION, has_question=True)).has_question
 
 
 @pytest.mark.parametrize(("report", "reply"), [(QUESTION, "SITREP: noted"), ("SITREP: done", "Noted.")])

@@ -132,7 +132,7 @@ def count(fleet, absence=NIGHT):
     ("changes", "summary"),
     [
         ({"check": FAILS | {"will_retry": True}}, "1 working"),
-        ({"check": {"turn_end": TurnEnd(asks=True)}}, "1 asks"),
+        ({"check": {"turn_end": TurnEnd(has_question=True)}}, "1 asks"),
         ({"check": {"changed_tests": ("test_a.py",)}}, "1 passed (1 changed tests)"),
         ({"check": UNCHECKED}, "1 checking"),
         ({"check": UNCHECKED, "row": EXITED | {"since": FINISHED, "task": ""}, "session": None}, "1 stopped"),

@@ -122,7 +122,7 @@ async def test_turn_does_not_pass_if_its_log_later_shows_that_it_is_unfinished(c
     await checks.show()
     await checks.show(**changes)
     assert await checks.finish(PASSED) == PASSED
-    assert checks.saved.turn_end.asks or checks.saved.turn_end.hanging_command
+    assert checks.saved.turn_end.has_question or checks.saved.turn_end.hanging_command
 
 
 async def test_check_request_for_an_ended_agent_also_waits_for_the_next_one(checks):

@@ -69,7 +69,7 @@ def test_turn_that_failed_was_cut_off_or_is_not_logged_yet_has_not_finished(chan
 
 
 def test_question_is_remembered_after_its_agent_exits():
-    assert read_turn_end(make_agent(session=None), TurnEnd(asks=True)).asks
+    assert read_turn_end(make_agent(session=None), TurnEnd(has_question=True)).has_question
 
 
 @pytest.mark.parametrize(

@@ -259,7 +259,7 @@ async def finish_turn_ten_minutes_earlier(task, **check):
 
 
 @pytest.mark.parametrize("is_from_release", [False, True])
-@pytest.mark.parametrize("problem", [{"turn_end": TurnEnd(asks=True)}, FAILS])
+@pytest.mark.parametrize("problem", [{"turn_end": TurnEnd(has_question=True)}, FAILS])
 async def test_acceptance_hides_no_problem_of_a_turn_after_the_clock_was_set_back(task, problem, is_from_release):
     await task.start_service()
     await task.accept()

@@ -101,7 +101,7 @@ def act_as_engine(task, rng, now):
             doubts=WorkDoubts(not task.files, lost),
         )
     elif decide_phase(to_facts(task, now)).step is Step.CHECK or (task.check.is_final and rng.random() < 0.2):
-        end = TurnEnd(answer_end="Which one?", asks=task.asks)
+        end = TurnEnd(answer_end="Which one?", has_question=task.asks)
         task.check = WorkCheck(
             CheckState.CHECKING, updated_at=now, turn_stamp=task.turn_at, turn_ended_at=task.turn_at, turn_end=end
         )

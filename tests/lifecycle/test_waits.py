@@ -185,7 +185,7 @@ def test_follower_of_a_stacked_task_that_changed_nothing_builds_on_the_work_belo
 
 
 def test_question_stays_a_need_after_it_was_seen():
-    fleet = make_night(check=NOTHING | {"turn_end": TurnEnd(answer_end="Both?", asks=True)})
+    fleet = make_night(check=NOTHING | {"turn_end": TurnEnd(answer_end="Both?", has_question=True)})
     agent, status = read(fleet)
     assert (status.reason, agent.has_unseen_result(NOW)) == ("it asks a question: Both?", False)
     assert get_reason_agent_needs_user(fleet, agent, NOW)

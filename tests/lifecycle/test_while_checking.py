@@ -20,7 +20,7 @@ __all__ = ["engine"]
 pytestmark = pytest.mark.guard
 
 PLANNED = {AGENT: StartedTask("task:tax")}
-ASKS = CHECKING | {"turn_end": TurnEnd(answer_end="300 or 600 seconds?", asks=True)}
+ASKS = CHECKING | {"turn_end": TurnEnd(answer_end="300 or 600 seconds?", has_question=True)}
 
 
 def read_status(fleet):

@@ -99,7 +99,7 @@ CLEAN = {"conflicts": ()}
         (AFTER, {"check": {"state": CheckState.NOT_RUN, "project_has_none": True}}, "met"),
         (AFTER, {"check": {"state": CheckState.NO_CHANGES}}, "met"),
         (AFTER, {"check": {"state": CheckState.BASE_FAILS}}, "tax has a base that fails the check"),
-        (AFTER, {"check": {"turn_end": TurnEnd(asks=True)}}, "tax asks a question"),
+        (AFTER, {"check": {"turn_end": TurnEnd(has_question=True)}}, "tax asks a question"),
         (AFTER, {"check": UNCHECKED, "state": IDLE, "session": NO_TURN}, "tax has not finished a turn"),
         (NEXT_TURN, {"check": CLEAN}, "met"),
         (NEXT_TURN, {"check": CLEAN | {"finished_at": FINISHED - 1}}, ""),

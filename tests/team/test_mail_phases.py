@@ -84,7 +84,7 @@ def test_open_question_to_a_sibling_is_a_wait_with_an_end(fleet, cause):
 
 
 def test_reply_to_mail_keeps_the_answer_and_an_acceptance_of_its_question():
-    end = TurnEnd(answer="Rounded. Refunds too?", answer_end="Refunds too?", asks=True)
+    end = TurnEnd(answer="Rounded. Refunds too?", answer_end="Refunds too?", has_question=True)
     later = {"finished": NOW - 100, "answer": "Noted.", "is_mail_turn": True}
     fleet = make_night(session=later, check={"turn": NOW - 100, "turn_end": end, "is_kept": True})
     agent, status = read(fleet)

@@ -99,13 +99,13 @@ class PassEvidence(NamedTuple):
         return self.search.changes if self.search else ()
 
 
-@json_keys(began_at="began")
+@json_keys(began_at="began", has_question="asks")
 class TurnEnd(NamedTuple):
     """How the checked turn ended. All text is untrusted."""
 
     began_at: float = 0.0
     answer_end: str = ""
-    asks: bool = False
+    has_question: bool = False
     hanging_command: str = ""
     answer: str = ""
     """The start of the agent's answer, as in `Session.answer`."""

@@ -329,7 +329,7 @@ class CheckService:
         if record.check.state is CheckState.CHECKING:
             end = read_turn_end(agent, record.check.turn_end)
             # The agent's session can be a moment behind its hooks, so the turn's end is read again.
-            if end.asks or end.hanging_command or not record.check.turn_end.answer:
+            if end.has_question or end.hanging_command or not record.check.turn_end.answer:
                 records[agent.id] = record._replace(check=record.check._replace(turn_end=end))
             self._jobs.start(agent)
         elif record.is_base_unread:

@@ -30,7 +30,7 @@ def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]
         warnings.append(f"Its last check failed without the work of {senders}" if senders else "Its last check failed")
     elif task and not task.is_sound and (check or task.cause in {Cause.WAIT, Cause.DEAD_END, Cause.REJECTED}):
         warnings.append(f"It {task.cause.value}")
-    elif check and check.turn_end.asks:  # the user has accepted it without an answer
+    elif check and check.turn_end.has_question:  # the user has accepted it without an answer
         warnings.append(f"It {Cause.QUESTION.value}")
     if missing_report := describe_missing_report(agent, now):
         warnings.append(missing_report)

@@ -73,7 +73,7 @@ def _explain_hold(check: WorkCheck, task: TaskStatus | None) -> str:
     causes = (end.hanging_command and f"Left running: {end.hanging_command}", lost and f"Tests lost in {lost}")
     words = endings.strip_keyword(end.answer_end)
     quoted = f'"{words}"' if words else ""
-    return " · ".join(filter(None, (words, *causes) if end.asks else (*causes, quoted)))
+    return " · ".join(filter(None, (words, *causes) if end.has_question else (*causes, quoted)))
 
 
 def _quote_question_beside_failure(check: WorkCheck) -> str:

@@ -60,7 +60,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         has_finished_turn=has_finished,
         is_being_read=_is_being_read(agent, stop, now),
         turn_at=mark.stamp,
-        question=endings.strip_keyword(end.answer_end) if end.asks else None,
+        question=endings.strip_keyword(end.answer_end) if end.has_question else None,
         hanging_command=end.hanging_command,
         has_paused_prompts=bool(agent.queue.due_prompts),  # any that can be sent count as activity
         check=check,

@@ -48,7 +48,7 @@ async def test_heading_of_a_task_that_removed_tests_says_so():
 async def test_task_that_ends_with_a_question_does_not_look_finished():
     window = Window(Night([("tax", "Round tax", "+ Which rate?", "")]))
     checks = window.scene.fleet.checks
-    change(window.scene, checks={key: one._replace(turn_end=TurnEnd(asks=True)) for key, one in checks.items()})
+    change(window.scene, checks={key: one._replace(turn_end=TurnEnd(has_question=True)) for key, one in checks.items()})
     assert "1 asks" in draw(TopBar, window.state, lambda: True)
     assert wording.get_state_symbol_and_colour(window.entry(TAX))[1] == "blocked"
 

@@ -44,13 +44,13 @@ async def test_preview_names_the_doubts_left_by_a_check_or_review(engine, monkey
     engine.core.fleet = engine.core.fleet._replace(reviews={"/src/a": SimpleNamespace(open_findings=2)})
     for check, words in (
         (WorkCheck(CheckState.FAILED), "Its last check failed. "),
-        (passed._replace(turn_end=TurnEnd(asks=True)), "It asks a question. "),
+        (passed._replace(turn_end=TurnEnd(has_question=True)), "It asks a question. "),
         (passed._replace(changed_tests=("test_a",)), "It passed with changed tests. Changed test_a. "),
         (passed._replace(doubts=passed.doubts._replace(lost_tests=("test_b",))), "Tests lost in test_b. "),
         (passed, ""),
     ):
         monkeypatch.setattr(merge_warnings, "get_current_check", lambda *_, check=check: check)
-        task = TaskStatus(Phase.NEEDS_YOU, Cause.QUESTION) if check.turn_end.asks else None
+        task = TaskStatus(Phase.NEEDS_YOU, Cause.QUESTION) if check.turn_end.has_question else None
         monkeypatch.setattr(merge_warnings, "get_task_status", lambda *_, task=task: task)
         assert (await preview(engine)).doubts == f"{words}Its review has 2 open findings"
 

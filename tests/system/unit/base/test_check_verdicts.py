@@ -15,7 +15,7 @@ pytestmark = pytest.mark.guard
     ("fields", "has_passed", "is_warning"),
     [
         ({}, True, False),
-        ({"turn_end": TurnEnd(asks=True)}, False, True),
+        ({"turn_end": TurnEnd(has_question=True)}, False, True),
         ({"turn_end": TurnEnd(hanging_command="make")}, False, True),
         ({"doubts": WorkDoubts(lost_tests=("test_tax.py",))}, False, True),
         ({"changed_tests": ("test_tax.py",)}, True, True),
