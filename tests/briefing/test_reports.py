@@ -120,7 +120,7 @@ def test_report_outlasts_a_turn_that_is_held_for_mail(report, reply):
 def test_question_that_hooks_have_recorded_is_a_result_which_can_be_accepted():
     agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
     assert read(finish_with(QUESTION, agents=agents))[1].reason == "it asks a question: I need the key"
-    fleet = finish_with(QUESTION, agents=agents, decisions=decided(accepted="v1"))
+    fleet = finish_with(QUESTION, agents=agents, decisions=decided(accepted_version="v1"))
     agent, task = read(fleet)
     assert (task.phase, get_reason_agent_needs_user(fleet, agent, NOW)) == (Phase.ACCEPTED, None)
     assert list_merge_warnings(fleet, agent, NOW) == ["It asks a question"]

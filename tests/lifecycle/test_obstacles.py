@@ -8,7 +8,7 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from tests.lifecycle.test_while_checking import PLANNED, read_status
 from tests.planned.stand_ins import CHECKING, NOW, STARTED, make_fleet
 
-ACCEPTED = Decision(accepted="v1", version="v1", at=NOW, read_at=NOW)
+ACCEPTED = Decision(accepted_version="v1", version="v1", at=NOW, read_at=NOW)
 
 
 def find_cause(check, decision=None):

@@ -112,7 +112,7 @@ def act_as_user(task, rng, now):
     if action == "look":
         task.is_seen = True
     elif action == "accept":
-        task.decision = Decision(accepted=task.version, at=now, version=task.version, read_at=now)
+        task.decision = Decision(accepted_version=task.version, at=now, version=task.version, read_at=now)
     elif action == "reject" and task.turn in {"finished", "failed", "killed"} and not task.merge:
         task.decision = Decision(rejected=task.version, at=now, version=task.version, read_at=now)
     elif action == "reopen":
@@ -142,7 +142,7 @@ def to_facts(task, now, *, can_wait_end=True):
         has_paused_prompts=task.has_paused_prompts,
         check=task.check,
         version=decision.version if decision.read_at >= task.turn_at else "",
-        accepted=decision.accepted,
+        accepted=decision.accepted_version,
         rejected=decision.rejected,
         decided_at=decision.at,
         has_turn_since_decision=task.turn_at > decision.at,
@@ -155,7 +155,7 @@ def to_facts(task, now, *, can_wait_end=True):
 
 def assert_promises(task, status, now):
     decision = task.decision or Decision()
-    is_accepted = decision.accepted == task.version
+    is_accepted = decision.accepted_version == task.version
     has_settled_turn = is_accepted and decision.at >= task.turn_at
     if status.step is not Step.CHECK:
         is_users_move = status.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW, Phase.ACCEPTED}

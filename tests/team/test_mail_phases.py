@@ -56,7 +56,7 @@ def test_mail_does_not_resume(changes):
     ("changes", "is_held"),
     [
         ({}, False),
-        ({"decisions": decided(accepted="v1")}, False),
+        ({"decisions": decided(accepted_version="v1")}, False),
         ({"decisions": decided(rejected="v1")}, True),
         ({"row": {"stop_reason": "stopped at its time limit", "interrupted": NOW - 9}}, True),
     ],
@@ -89,7 +89,7 @@ def test_reply_to_mail_keeps_the_answer_and_an_acceptance_of_its_question():
     fleet = make_night(session=later, check={"turn": NOW - 100, "turn_end": end, "is_kept": True})
     agent, status = read(fleet)
     assert (agent.session.answer, status.cause) == (end.answer, Cause.QUESTION)
-    assert read(fleet._replace(decisions=decided(accepted="v1")))[1].phase is Phase.ACCEPTED
+    assert read(fleet._replace(decisions=decided(accepted_version="v1")))[1].phase is Phase.ACCEPTED
 
 
 def claude_turn(text, at):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
+from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 
 
@@ -31,10 +32,11 @@ class DecidedWork(NamedTuple):
     """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
 
 
+@json_keys(accepted_version="accepted")
 class Decision(NamedTuple):
     """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
 
-    accepted: str = ""
+    accepted_version: str = ""
     rejected: str = ""
     at: float = 0.0
     version: str = ""
@@ -65,6 +67,6 @@ class Decision(NamedTuple):
     @property
     def is_acceptance_outdated(self) -> bool:
         """Whether the files were found changed since the user accepted them, other than to resolve a conflict."""
-        if not self.accepted or not self.version or self.resolution:
+        if not self.accepted_version or not self.version or self.resolution:
             return False
-        return self.version != self.accepted
+        return self.version != self.accepted_version

@@ -67,10 +67,12 @@ async def _accept_task(context: CommandContext, command: AcceptTask) -> CommandO
     git = snapshot.to_git_status_summary()
     work = await describe_work(context.core, snapshot, is_rejected=False)
     if git.has_work_version(command.version):
-        decision = Decision(accepted=git.work_version, version=git.work_version, work=work)
+        decision = Decision(accepted_version=git.work_version, version=git.work_version, work=work)
     elif shown and shown.has_work_version(command.version):
         # The dashboard counts it as accepted already, and may be about to merge it. This record stops that.
-        decision = Decision(accepted=shown.work_version, version=git.work_version, work=work._replace(tree=None))
+        decision = Decision(
+            accepted_version=shown.work_version, version=git.work_version, work=work._replace(tree=None)
+        )
         context.get(GitStatusService).request_refresh(agent.work_folder)
     else:
         raise RefusedError("Its files have changed since you saw them")

@@ -91,7 +91,7 @@ class VersionTracker:
             decision = self._core.fleet.decisions.get(agent.task_id)
             now = self._clock.now()
             is_current = decision is not None and decision.was_read_after(get_turn(agent, now).mark)
-            if decision and is_current and decision.accepted and decision.accepted == decision.version:
+            if decision and is_current and decision.accepted_version and decision.accepted_version == decision.version:
                 resolution = Resolution(prompt_id, now, asked_after=mark_present(self._core.fleet, agent, now))
                 await self._store.save({agent.task_id: decision._replace(resolution=resolution)})
 
@@ -99,8 +99,10 @@ class VersionTracker:
         """If a task was accepted before it was moved off rejected work, let it stay so. Its own change is the same."""
         async with self._store:
             decision = self._core.fleet.decisions.get(agent.task_id)
-            if decision and decision.accepted == old_version:
-                await self._store.save({agent.task_id: decision._replace(accepted=new_version, version=new_version)})
+            if decision and decision.accepted_version == old_version:
+                await self._store.save(
+                    {agent.task_id: decision._replace(accepted_version=new_version, version=new_version)}
+                )
         self.read_again(agent.task_id)
 
     def note_possible_edits(self, agent_id: str) -> None:
@@ -178,7 +180,7 @@ class VersionTracker:
                 if accepted and agent.decision is None and has_local_work(agent):
                     git = await read_status(core, agent.work_folder)
                     if git.has_work_version(accepted):
-                        imported[agent.task_id] = Decision(accepted=git.work_version, at=self._clock.now())
+                        imported[agent.task_id] = Decision(accepted_version=git.work_version, at=self._clock.now())
             await self._store.save(imported)
 
     async def _update(self, agent: AgentView) -> None:
@@ -202,7 +204,7 @@ class VersionTracker:
             read = after._replace(version=version, read_at=max(began, present.stamp), read_turn=present)
             after = _apply_version(read, turn)
             # An undo makes a new worktree, a resolution new files, and earlier releases stored no description.
-            if after and version and version in {after.accepted, after.rejected}:
+            if after and version and version in {after.accepted_version, after.rejected}:
                 with suppress(RefusedError):  # the stored one stays
                     after = after._replace(work=await self._describe_again(after, snapshot))
         async with self._store:
@@ -252,9 +254,9 @@ def _apply_version(decision: Decision, turn: AgentTurn) -> Decision | None:
         return decision
     if resolution := decision.resolution:
         is_resolved = resolution.turn_started and turn.has_finished
-        return decision._replace(accepted=version, resolution=None) if is_resolved else decision
+        return decision._replace(accepted_version=version, resolution=None) if is_resolved else decision
     # Without a turn it is kept, because a landing or its undo may change the files and change them back.
-    return decision if decision.covers(turn.mark) or version == decision.accepted else None
+    return decision if decision.covers(turn.mark) or version == decision.accepted_version else None
 
 
 add_service("acceptances", lambda core, healthy: core.get(VersionTracker).run(healthy))

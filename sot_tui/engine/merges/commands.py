@@ -112,7 +112,7 @@ def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
     (agent,) = agents
     targets = (merge.target for merge in fleet.merges.values() if merge.agent == agent.id)
     has_stayed = any(not target.startswith(worktrees.BRANCH_PREFIX) for target in targets)
-    return has_stayed or bool(agent.decision and agent.decision.accepted)
+    return has_stayed or bool(agent.decision and agent.decision.accepted_version)
 
 
 def _read_tasks(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:

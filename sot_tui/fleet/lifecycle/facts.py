@@ -66,7 +66,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         check=check,
         has_unmerged_work=agent.work_folder in find_unmerged_work(fleet) if agent.work_folder in fleet.git else None,
         version=decision.version if decision.was_read_after(mark) else "",
-        accepted=decision.accepted,
+        accepted=decision.accepted_version,
         rejected=decision.rejected,
         decided_at=decision.at,
         has_turn_since_decision=not decision.covers(mark),

@@ -127,7 +127,7 @@ def unmark(state: WindowState, line: AgentListEntry) -> None:
     """Unmark a line, and take back its acceptance."""
     _clear_marks(state, line)
     decision = line.agent.decision
-    if (decision and decision.accepted) or line.identity in state.decisions_being_sent:
+    if (decision and decision.accepted_version) or line.identity in state.decisions_being_sent:
         _send(state, line, _take_back(state, line, state.decisions_being_sent.get(line.identity)))
 
 

@@ -31,7 +31,7 @@ def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection
         decisions = read_decisions(disk, os.environ).values()
         rejection = _find_rejection(decisions, checkout, target)
         decision = recording.find_decision(decisions, checkout.git_folder)
-        if rejection or decision is None or not decision.accepted:
+        if rejection or decision is None or not decision.accepted_version:
             return Clearance(rejection=rejection)
         return _compare_with_acceptance(decision, checkout, only)
     except (SotError, OSError) as error:
@@ -76,7 +76,7 @@ def _compare_with_acceptance(decision: Decision, checkout: Checkout, only: Colle
     reader = ReviewDiffReader(os.environ, writes=False)
     try:
         snapshot = reader.take_snapshot(checkout.top)
-        if snapshot.require_version() == decision.accepted:
+        if snapshot.require_version() == decision.accepted_version:
             base = snapshot.work_tree.base
             is_follower = base.startswith(worktrees.BRANCH_PREFIX)
             return Clearance(is_accepted=True, predecessor=(base, snapshot.fork) if is_follower else None)

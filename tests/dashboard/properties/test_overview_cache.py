@@ -170,9 +170,9 @@ def test_cached_entry_follows_each_decision_and_the_others_are_kept():
     task_id = window.find_agent_list_entry("row:shop-wt-tax").agent.task_id
     read = Decision(at=scene.now(), version="v1", read_at=scene.now())
     for decision, phase in (
-        (read._replace(accepted="v1"), Phase.ACCEPTED),
+        (read._replace(accepted_version="v1"), Phase.ACCEPTED),
         (read._replace(rejected="v1"), Phase.REJECTED),
-        (read._replace(accepted="v0"), Phase.TO_REVIEW),
+        (read._replace(accepted_version="v0"), Phase.TO_REVIEW),
     ):
         scene.show(scene.fleet._replace(decisions={task_id: decision}))
         assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is phase
