@@ -35,6 +35,6 @@ def test_task_is_accepted_again_after_a_turn_only_once_its_check_has_ended():
 
 
 def test_follower_of_rejected_work_needs_the_user_and_no_task_may_build_on_it():
-    rejection = Decision(rejected="v1", work=DecidedWork("shop", "vat", "wt/vat"), followers=("task:tax",))
+    rejection = Decision(rejected_version="v1", work=DecidedWork("shop", "vat", "wt/vat"), followers=("task:tax",))
     status = read_status(make_fleet(started_tasks=PLANNED, decisions={"task:vat": rejection}))
     assert (status.cause, status.is_sound) == (Cause.FOLLOWS_REJECTED, False)

@@ -114,7 +114,7 @@ def act_as_user(task, rng, now):
     elif action == "accept":
         task.decision = Decision(accepted_version=task.version, at=now, version=task.version, read_at=now)
     elif action == "reject" and task.turn in {"finished", "failed", "killed"} and not task.merge:
-        task.decision = Decision(rejected=task.version, at=now, version=task.version, read_at=now)
+        task.decision = Decision(rejected_version=task.version, at=now, version=task.version, read_at=now)
     elif action == "reopen":
         task.decision = None
     elif action == "merge" and decide_phase(to_facts(task, now)).phase is Phase.ACCEPTED:
@@ -143,7 +143,7 @@ def to_facts(task, now, *, can_wait_end=True):
         check=task.check,
         version=decision.version if decision.read_at >= task.turn_at else "",
         accepted=decision.accepted_version,
-        rejected=decision.rejected,
+        rejected=decision.rejected_version,
         decided_at=decision.at,
         has_turn_since_decision=task.turn_at > decision.at,
         has_answer_since_decision=task.turn_at > decision.at,
@@ -163,7 +163,7 @@ def assert_promises(task, status, now):
     if status.phase is Phase.ACCEPTED:
         assert is_accepted, "only the accepted version is accepted"
     if status.phase is Phase.REJECTED:
-        assert decision.rejected == task.version, "only the rejected version is rejected"
+        assert decision.rejected_version == task.version, "only the rejected version is rejected"
     if status.phase in RESULTS or status.step is Step.CHECK:
         assert task.turn == "finished", "finished is shown, not assumed"
         assert now >= task.wakes_at, "a wake-up is waited for"
@@ -176,7 +176,7 @@ def assert_promises(task, status, now):
     if is_clean and task.check.state is CheckState.PASSED and task.merge in {None, MergeState.UNDONE}:
         if is_accepted and decision.read_at >= task.turn_at:
             assert status.phase is Phase.ACCEPTED, "an acceptance lasts, also through an undo and an idle turn"
-        elif not decision.rejected:
+        elif not decision.rejected_version:
             assert status.phase is Phase.TO_REVIEW, "finished work reaches the user"
 
 

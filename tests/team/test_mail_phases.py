@@ -43,7 +43,7 @@ def test_resting_task_stays_live_and_is_resumed_however_long_its_mail_waits():
     "changes",
     [
         pytest.param({"row": EXITED}, id="ended"),
-        pytest.param({"decisions": decided(rejected="v1")}, id="rejected"),
+        pytest.param({"decisions": decided(rejected_version="v1")}, id="rejected"),
         pytest.param({"check": {"is_merged": True}}, id="landed"),
         pytest.param({"mail": unread(STARTED - 5)}, id="it has had a turn since"),
     ],
@@ -57,7 +57,7 @@ def test_mail_does_not_resume(changes):
     [
         ({}, False),
         ({"decisions": decided(accepted_version="v1")}, False),
-        ({"decisions": decided(rejected="v1")}, True),
+        ({"decisions": decided(rejected_version="v1")}, True),
         ({"row": {"stop_reason": "stopped at its time limit", "interrupted": NOW - 9}}, True),
     ],
 )

@@ -32,12 +32,12 @@ class DecidedWork(NamedTuple):
     """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
 
 
-@json_keys(accepted_version="accepted")
+@json_keys(accepted_version="accepted", rejected_version="rejected")
 class Decision(NamedTuple):
     """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
 
     accepted_version: str = ""
-    rejected: str = ""
+    rejected_version: str = ""
     at: float = 0.0
     version: str = ""
     """The version that the engine last found, at the time `read_at`."""

@@ -187,7 +187,7 @@ class GitStatusService:
         now = self._core.home.clock.now()
         rejected = set()
         for agent in self._list_agents() if fleet.decisions else ():
-            was_rejected = agent.decision is not None and bool(agent.decision.rejected)
+            was_rejected = agent.decision is not None and bool(agent.decision.rejected_version)
             if was_rejected and decide_agent_phase(fleet, agent, now).phase is Phase.REJECTED:
                 rejected.add(agent.work_folder)
         for folder in (rejected ^ self._rejected_folders) & self.snapshots.keys():

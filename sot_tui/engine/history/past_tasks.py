@@ -36,7 +36,7 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
     listed = _describe_listed_tasks(fleet, home.clock.now())
     tasks = _describe_merged_tasks(fleet) | listed
     contents = read_task_file(home, environ)
-    rejected = {task_id for task_id, decision in fleet.decisions.items() if decision.rejected}
+    rejected = {task_id for task_id, decision in fleet.decisions.items() if decision.rejected_version}
     unchanged = {task.task_id for task in fleet.merged_tasks.values() if was_only_cleaned_up(task)}
     projects = {stored.task.project for stored in contents.finished}
     earlier = {project: EarlierTasks(home, project, contents, rejected) for project in projects}

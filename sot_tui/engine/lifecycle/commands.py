@@ -101,7 +101,9 @@ async def _reject_task(context: CommandContext, command: RejectTask) -> CommandO
     elif not agent.row and (status.phase is Phase.WORKING or agent.status(now).is_mid_turn):
         raise RefusedError("It has not finished; stop it in its own terminal first")
     version = snapshot.require_version()
-    decision = Decision(rejected=version, version=version, work=await describe_work(core, snapshot, is_rejected=True))
+    decision = Decision(
+        rejected_version=version, version=version, work=await describe_work(core, snapshot, is_rejected=True)
+    )
     agent = get_roster(core.fleet).refresh(agent)
     return await _save(context, agent, _stamp(context, core.fleet, agent, decision), "Rejected")
 

@@ -42,11 +42,13 @@ class FollowerTracker:
         async with self._store:
             merged = {**core.fleet.decisions, **changes}
             decisions = {task_id: decision for task_id, decision in merged.items() if decision}
-            rejections = {decision.work for decision in decisions.values() if decision.rejected and decision.work}
+            rejections = {
+                decision.work for decision in decisions.values() if decision.rejected_version and decision.work
+            }
             agents = list(filter(has_local_work, get_roster(core.fleet))) if rejections else []
             stamps = {agent.id: self._stamp(agent) for agent in agents}
             # A repeated rejection comes without its followers, so it counts as new.
-            is_new = any(decision and decision.rejected for decision in changes.values())
+            is_new = any(decision and decision.rejected_version for decision in changes.values())
             known = {} if is_new or not rejections <= self._rejections else self._stamps
             due = {agent.task_id: agent.work_folder for agent in agents if known.get(agent.id) != stamps[agent.id]}
             self._rejections = rejections
@@ -72,7 +74,7 @@ class FollowerTracker:
 
 def _find_predecessors(folders: Mapping[str, str], decisions: Collection[Decision]) -> dict[str, set[DecidedWork]]:
     """Return the rejected work below each task. A task that git cannot read is left out, and so stays as it was."""
-    repositories = {decision.work.repository for decision in decisions if decision.rejected and decision.work}
+    repositories = {decision.work.repository for decision in decisions if decision.rejected_version and decision.work}
     predecessors = {}
     for task_id, folder in folders.items():
         with suppress(SotError, OSError):

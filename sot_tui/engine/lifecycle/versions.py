@@ -204,7 +204,7 @@ class VersionTracker:
             read = after._replace(version=version, read_at=max(began, present.stamp), read_turn=present)
             after = _apply_version(read, turn)
             # An undo makes a new worktree, a resolution new files, and earlier releases stored no description.
-            if after and version and version in {after.accepted_version, after.rejected}:
+            if after and version and version in {after.accepted_version, after.rejected_version}:
                 with suppress(RefusedError):  # the stored one stays
                     after = after._replace(work=await self._describe_again(after, snapshot))
         async with self._store:
@@ -223,7 +223,7 @@ class VersionTracker:
         return decision._replace(turn=mark_present(fleet, agent, now)) if all(map(decision.covers, marks)) else decision
 
     async def _describe_again(self, decision: Decision, snapshot: changes.GitSnapshot) -> DecidedWork:
-        work = await describe_work(self._core, snapshot, is_rejected=bool(decision.rejected))
+        work = await describe_work(self._core, snapshot, is_rejected=bool(decision.rejected_version))
         earlier = decision.work.commits if decision.work else ()  # the reflog that named them may have expired
         return work._replace(commits=tuple(dict.fromkeys((*earlier, *work.commits))))
 

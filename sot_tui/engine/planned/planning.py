@@ -65,7 +65,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     if request.source is not None:
         source = _load_list(request.source, request.root, top, environ)
         project = os.path.realpath(git.find_repository(top).project_path) if os.path.lexists(f"{top}/.git") else top
-        rejected = {task_id for task_id, decision in core.fleet.decisions.items() if decision.rejected}
+        rejected = {task_id for task_id, decision in core.fleet.decisions.items() if decision.rejected_version}
         earlier = EarlierTasks(core.home, project, known, rejected)
         try:
             reading = ListReading(source, earlier.find)

@@ -67,7 +67,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         has_unmerged_work=agent.work_folder in find_unmerged_work(fleet) if agent.work_folder in fleet.git else None,
         version=decision.version if decision.was_read_after(mark) else "",
         accepted=decision.accepted_version,
-        rejected=decision.rejected,
+        rejected=decision.rejected_version,
         decided_at=decision.at,
         has_turn_since_decision=not decision.covers(mark),
         has_answer_since_decision=not decision.covers(answer_mark),

@@ -64,12 +64,12 @@ def _find_rejection(decisions: Collection[Decision], checkout: Checkout, target:
 
 
 def _is_rejected(decision: Decision | None, checkout: Checkout) -> bool:
-    if decision is None or not decision.rejected:
+    if decision is None or not decision.rejected_version:
         return False
     if recording.is_task_branch(checkout, checkout.branch):
         return True
     # A shared checkout goes on to hold other work, so there the rejection ends with the files that it was about.
-    return recording.take_snapshot(os.environ, checkout.top).require_version() == decision.rejected
+    return recording.take_snapshot(os.environ, checkout.top).require_version() == decision.rejected_version
 
 
 def _compare_with_acceptance(decision: Decision, checkout: Checkout, only: Collection[str] | None) -> Clearance:

@@ -30,7 +30,9 @@ class RejectedWorkFinder:
             for decision in sorted(decisions, key=lambda decision: decision.at)
             if decision.work and decision.work.repository == repository
         }
-        self._rejections = [decision.work for decision in latest.values() if decision.rejected and decision.work]
+        self._rejections = [
+            decision.work for decision in latest.values() if decision.rejected_version and decision.work
+        ]
 
     def find_predecessors(self) -> dict[DecidedWork, list[str]]:
         """Return each rejected task that the checkout builds on, with the commits that it has from that task."""

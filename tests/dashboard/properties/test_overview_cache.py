@@ -171,7 +171,7 @@ def test_cached_entry_follows_each_decision_and_the_others_are_kept():
     read = Decision(at=scene.now(), version="v1", read_at=scene.now())
     for decision, phase in (
         (read._replace(accepted_version="v1"), Phase.ACCEPTED),
-        (read._replace(rejected="v1"), Phase.REJECTED),
+        (read._replace(rejected_version="v1"), Phase.REJECTED),
         (read._replace(accepted_version="v0"), Phase.TO_REVIEW),
     ):
         scene.show(scene.fleet._replace(decisions={task_id: decision}))
