@@ -85,7 +85,7 @@ class DemoMorning(Night):
         agent = get_roster(self.fleet).find(command.agent)
         assert agent  # noqa: S101
         version = self.fleet.git[agent.work_folder].work_version
-        decision = Decision(at=NOW, version=version, read_at=NOW, accepted_version=version)
+        decision = Decision(decided_at=NOW, version=version, read_at=NOW, accepted_version=version)
         self.show(self.fleet._replace(decisions={**self.fleet.decisions, agent.task_id: decision}))
         return CommandOutcome(succeeded=True)
 

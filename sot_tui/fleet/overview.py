@@ -395,7 +395,7 @@ def _with_marked_acceptance(fleet: Fleet, agent: AgentView, mark: AgentAnnotatio
     git = fleet.git.get(agent.work_folder)
     version = mark.accepted_version if git and git.has_work_version(mark.accepted_version) else ""
     always = float("inf")  # a mark has no time
-    return agent._replace(decision=Decision(mark.accepted_version, at=always, version=version, read_at=always))
+    return agent._replace(decision=Decision(mark.accepted_version, decided_at=always, version=version, read_at=always))
 
 
 def _has_result(task: TaskStatus | None, state: State, check: WorkCheck | None) -> bool:

@@ -8,7 +8,7 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from tests.lifecycle.test_while_checking import PLANNED, read_status
 from tests.planned.stand_ins import CHECKING, NOW, STARTED, make_fleet
 
-ACCEPTED = Decision(accepted_version="v1", version="v1", at=NOW, read_at=NOW)
+ACCEPTED = Decision(accepted_version="v1", version="v1", decided_at=NOW, read_at=NOW)
 
 
 def find_cause(check, decision=None):
@@ -29,7 +29,7 @@ def test_acceptance_settles_no_obstacle(check, undecided, accepted):
 
 
 def test_task_is_accepted_again_after_a_turn_only_once_its_check_has_ended():
-    earlier = ACCEPTED._replace(at=STARTED - 1)
+    earlier = ACCEPTED._replace(decided_at=STARTED - 1)
     assert (find_cause(CHECKING, earlier), find_cause({}, earlier)) == (Cause.CHECK, Cause.ACCEPTED)
     assert find_cause(CHECKING, ACCEPTED) is Cause.ACCEPTED
 

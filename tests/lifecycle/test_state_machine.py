@@ -112,9 +112,9 @@ def act_as_user(task, rng, now):
     if action == "look":
         task.is_seen = True
     elif action == "accept":
-        task.decision = Decision(accepted_version=task.version, at=now, version=task.version, read_at=now)
+        task.decision = Decision(accepted_version=task.version, decided_at=now, version=task.version, read_at=now)
     elif action == "reject" and task.turn in {"finished", "failed", "killed"} and not task.merge:
-        task.decision = Decision(rejected_version=task.version, at=now, version=task.version, read_at=now)
+        task.decision = Decision(rejected_version=task.version, decided_at=now, version=task.version, read_at=now)
     elif action == "reopen":
         task.decision = None
     elif action == "merge" and decide_phase(to_facts(task, now)).phase is Phase.ACCEPTED:
@@ -144,11 +144,11 @@ def to_facts(task, now, *, can_wait_end=True):
         version=decision.version if decision.read_at >= task.turn_at else "",
         accepted=decision.accepted_version,
         rejected=decision.rejected_version,
-        decided_at=decision.at,
-        has_turn_since_decision=task.turn_at > decision.at,
-        has_answer_since_decision=task.turn_at > decision.at,
-        has_result_since_decision=task.check.updated_at > decision.at,
-        has_merge_since_decision=task.merge_at > decision.at,
+        decided_at=decision.decided_at,
+        has_turn_since_decision=task.turn_at > decision.decided_at,
+        has_answer_since_decision=task.turn_at > decision.decided_at,
+        has_result_since_decision=task.check.updated_at > decision.decided_at,
+        has_merge_since_decision=task.merge_at > decision.decided_at,
         landing=Finding(landings[task.merge], since=task.merge_at) if task.merge in landings else None,
     )
 
@@ -156,7 +156,7 @@ def to_facts(task, now, *, can_wait_end=True):
 def assert_promises(task, status, now):
     decision = task.decision or Decision()
     is_accepted = decision.accepted_version == task.version
-    has_settled_turn = is_accepted and decision.at >= task.turn_at
+    has_settled_turn = is_accepted and decision.decided_at >= task.turn_at
     if status.step is not Step.CHECK:
         is_users_move = status.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW, Phase.ACCEPTED}
         assert (status.step in USERS_STEPS) == is_users_move, "the phase and the step agree on whose move it is"
@@ -171,7 +171,9 @@ def assert_promises(task, status, now):
     if status.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
         assert has_settled_turn or not (task.asks or task.check.doubts.lost_tests), "a question stays"
         assert has_settled_turn or not task.has_paused_prompts, "unsent prompts are not forgotten"
-        assert task.check.state is not CheckState.FAILED or (is_accepted and decision.at >= task.check.updated_at)
+        assert task.check.state is not CheckState.FAILED or (
+            is_accepted and decision.decided_at >= task.check.updated_at
+        )
     is_clean = not (task.is_pending or task.asks or task.wakes_at or task.mail_at or task.check.doubts.lost_tests)
     if is_clean and task.check.state is CheckState.PASSED and task.merge in {None, MergeState.UNDONE}:
         if is_accepted and decision.read_at >= task.turn_at:

@@ -117,7 +117,7 @@ async def test_landing_of_several_also_cleans_up_an_accepted_task_that_changed_n
     for key in ("row:shop-wt-report", "row:shop-wt-unread"):
         checks[key] = checks[key]._replace(state=CheckState.NO_CHANGES)
     started = {key: StartedTask(key.replace("row:shop-wt-", "task:")) for key in checks}
-    accepted = Decision(accepted_version="report", version="report", at=NOW, read_at=NOW)
+    accepted = Decision(accepted_version="report", version="report", decided_at=NOW, read_at=NOW)
     scene.show(scene.fleet._replace(checks=checks, started_tasks=started, decisions={"task:report": accepted}))
     async with open_scene(scene, (80, 24)) as opened:
         await opened.app.push_screen(MergeDialog(opened.app.window_state, "row:shop-wt-ledger", "row:shop-wt-search"))

@@ -76,7 +76,7 @@ class Morning(Night):
         decisions = {key: decision for key, decision in self.fleet.decisions.items() if key != agent.task_id}
         verdict = {AcceptTask: "accepted", RejectTask: "rejected"}.get(type(command))
         if verdict:
-            decisions[agent.task_id] = Decision(at=NOW, version=version, read_at=NOW, **{verdict: version})
+            decisions[agent.task_id] = Decision(decided_at=NOW, version=version, read_at=NOW, **{verdict: version})
         self.show(self.fleet._replace(decisions=decisions))
         return CommandOutcome(succeeded=True)
 

@@ -30,7 +30,7 @@ def unread(sent_at=NOW - 200):
 
 
 def decided(**decision):
-    return {"task:tax": Decision(at=NOW - 250, version="v1", read_at=NOW, **decision)}
+    return {"task:tax": Decision(decided_at=NOW - 250, version="v1", read_at=NOW, **decision)}
 
 
 def test_resting_task_stays_live_and_is_resumed_however_long_its_mail_waits():

@@ -32,13 +32,13 @@ class DecidedWork(NamedTuple):
     """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
 
 
-@json_keys(accepted_version="accepted", rejected_version="rejected")
+@json_keys(accepted_version="accepted", rejected_version="rejected", decided_at="at")
 class Decision(NamedTuple):
     """The user's acceptance or rejection of one version of a task's work, which is a `GitStatus.work_version`."""
 
     accepted_version: str = ""
     rejected_version: str = ""
-    at: float = 0.0
+    decided_at: float = 0.0
     version: str = ""
     """The version that the engine last found, at the time `read_at`."""
     read_at: float = 0.0
@@ -55,11 +55,11 @@ class Decision(NamedTuple):
 
     def covers(self, turn: TurnMark) -> bool:
         """Return whether the user has decided since this turn."""
-        return not turn.is_after(self.turn, self.at)
+        return not turn.is_after(self.turn, self.decided_at)
 
     def knows_of(self, event_at: float) -> bool:
         """Return whether the user has decided since this event. An earlier release kept only the decision's time."""
-        return self.at >= event_at if self.known_events is None else event_at in self.known_events
+        return self.decided_at >= event_at if self.known_events is None else event_at in self.known_events
 
     def was_read_after(self, turn: TurnMark) -> bool:
         return not turn.is_after(self.read_turn, self.read_at)

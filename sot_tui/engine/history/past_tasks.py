@@ -61,7 +61,7 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
 
 def _allow_for_decision(fleet: Fleet, task_id: str, finished_at: float) -> float:
     decision = fleet.decisions.get(task_id)
-    return max(finished_at, decision.at) if decision else finished_at
+    return max(finished_at, decision.decided_at) if decision else finished_at
 
 
 def _find_outcome(earlier: EarlierTasks, stored: StoredTask, *, is_known_merged: bool) -> str:

@@ -55,7 +55,7 @@ def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: De
     events = [merge.since for merge in fleet.merges.values() if merge.agent == agent.id]
     events += [event.updated_at for event in (agent.check, agent.pull_request.returned) if event]
     at = max(now, turn.stamp)  # earlier releases go by this time, and the clock may have been set back
-    return decision._replace(at=at, read_at=at, turn=turn, read_turn=turn, known_events=tuple(events))
+    return decision._replace(decided_at=at, read_at=at, turn=turn, read_turn=turn, known_events=tuple(events))
 
 
 @command_handler(AcceptTask, log=EventTopic.MERGE, rescan=False)

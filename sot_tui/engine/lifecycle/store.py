@@ -56,7 +56,7 @@ class DecisionStore:
         core = self._core
         merged = {**core.fleet.decisions, **changes}
         kept = [(task_id, decision) for task_id, decision in merged.items() if decision is not None]
-        decisions = dict(sorted(kept, key=lambda item: item[1].at)[-MAX_DECISIONS:])
+        decisions = dict(sorted(kept, key=lambda item: item[1].decided_at)[-MAX_DECISIONS:])
         if decisions == core.fleet.decisions:
             return
         self._is_loaded = False  # after a failure or a cancellation, only the file knows

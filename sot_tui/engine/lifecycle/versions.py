@@ -180,7 +180,9 @@ class VersionTracker:
                 if accepted and agent.decision is None and has_local_work(agent):
                     git = await read_status(core, agent.work_folder)
                     if git.has_work_version(accepted):
-                        imported[agent.task_id] = Decision(accepted_version=git.work_version, at=self._clock.now())
+                        imported[agent.task_id] = Decision(
+                            accepted_version=git.work_version, decided_at=self._clock.now()
+                        )
             await self._store.save(imported)
 
     async def _update(self, agent: AgentView) -> None:

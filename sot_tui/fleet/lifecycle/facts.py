@@ -68,7 +68,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         version=decision.version if decision.was_read_after(mark) else "",
         accepted=decision.accepted_version,
         rejected=decision.rejected_version,
-        decided_at=decision.at,
+        decided_at=decision.decided_at,
         has_turn_since_decision=not decision.covers(mark),
         has_answer_since_decision=not decision.covers(answer_mark),
         has_result_since_decision=check is not None and not decision.knows_of(check.updated_at),
@@ -217,7 +217,7 @@ def _find_obstacle(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn
     rejection = agent.rejection_below
     has_no_work = check is not None and check.state is CheckState.NO_CHANGES
     if rejection and rejection.work and not has_no_work:
-        return Finding(Cause.FOLLOWS_REJECTED, rejection.work.branch, max(rejection.at, turn_at))
+        return Finding(Cause.FOLLOWS_REJECTED, rejection.work.branch, max(rejection.decided_at, turn_at))
     git = fleet.git.get(agent.work_folder)
     if check:
         unfinished = check.doubts.unfinished_merge

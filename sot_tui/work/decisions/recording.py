@@ -45,7 +45,7 @@ def find_decision(decisions: Iterable[Decision], git_folder: str) -> Decision | 
     """Return the latest decision about a checkout. Several tasks may have worked there. Raises OSError."""
     identity = identify_checkout(git_folder)
     own = (decision for decision in decisions if decision.work and decision.work.checkout == identity)
-    return max(own, key=lambda decision: decision.at, default=None)
+    return max(own, key=lambda decision: decision.decided_at, default=None)
 
 
 def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:

@@ -27,7 +27,7 @@ class RejectedWorkFinder:
         # A later decision about a branch replaces an earlier one, as when discarded work is restored and accepted.
         latest = {
             decision.work.branch or decision.work.checkout: decision
-            for decision in sorted(decisions, key=lambda decision: decision.at)
+            for decision in sorted(decisions, key=lambda decision: decision.decided_at)
             if decision.work and decision.work.repository == repository
         }
         self._rejections = [

@@ -168,7 +168,7 @@ def test_cached_entry_follows_each_decision_and_the_others_are_kept():
     window = WindowState(scene)
     other = window.find_agent_list_entry("row:shop-wt-cart")
     task_id = window.find_agent_list_entry("row:shop-wt-tax").agent.task_id
-    read = Decision(at=scene.now(), version="v1", read_at=scene.now())
+    read = Decision(decided_at=scene.now(), version="v1", read_at=scene.now())
     for decision, phase in (
         (read._replace(accepted_version="v1"), Phase.ACCEPTED),
         (read._replace(rejected_version="v1"), Phase.REJECTED),
