@@ -114,7 +114,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         "fact": verdict.fact or recorded_fact or None,
         "turn_by": agent.entry.turn_started_by or None,
         "mail": _serialize_mail(agent.mail),
-        "queue": {"count": len(queue.prompts), "paused": queue.paused or None},
+        "queue": {"count": len(queue.prompts), "paused": queue.pause_reason or None},
         "waiting_prompts": [
             {"id": prompt.id, "when": format_condition(prompt.when, now)}
             for prompt in queue.prompts

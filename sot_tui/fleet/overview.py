@@ -426,7 +426,7 @@ def _is_starting(agent: AgentView, state: State, now: float) -> bool:
     if session and (session.turn_started or session.answer):  # it has begun a turn, so the task has reached it
         return False
     if queue.prompts:
-        return bool(queue.due_prompts) and not queue.paused
+        return bool(queue.due_prompts) and not queue.pause_reason
     if agent.check and agent.check.turn_ended_at:  # without a conversation, only this tells of a finished turn
         return False
     return agent.status(now).is_starting

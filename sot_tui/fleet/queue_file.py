@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.json_values import decode_stored, encode_value, json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.values import Continuation, PromptQueue, QueuedPrompt
@@ -50,6 +50,7 @@ class StoredPrompt(NamedTuple):
     """When `attempt` began. In the agent's log, only its time tells a prompt from an earlier one with the same text."""
 
 
+@json_keys(pause_reason="paused")
 class StoredPromptQueue(NamedTuple):
     """One agent's prompt queue, as stored on disk."""
 
@@ -62,7 +63,7 @@ class StoredPromptQueue(NamedTuple):
     """The stopped turn that the user has acknowledged, which no longer pauses the queue. None before the first poll."""
     hold: str = ""
     """The cause of a pause that only the user can end."""
-    paused: str = ""
+    pause_reason: str = ""
     """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
     stuck: str = ""
     """What keeps the next prompt from the agent until the user acts, without a pause. `sot-tui list` reads it here."""
@@ -71,13 +72,13 @@ class StoredPromptQueue(NamedTuple):
 
     @property
     def continuation(self) -> Continuation | None:
-        running = (prompt for prompt in self.prompts if prompt.skips_pause or not self.paused)
+        running = (prompt for prompt in self.prompts if prompt.skips_pause or not self.pause_reason)
         return next((prompt.continuation for prompt in running if prompt.continuation), None)
 
     def with_hold(self, hold: str, reason: str) -> StoredPromptQueue:
         """Pause all of its prompts, including those that were to go ahead of an earlier pause."""
         prompts = tuple(prompt._replace(skips_pause=False) for prompt in self.prompts)
-        return self._replace(prompts=prompts, hold=hold, paused=reason, awaits_typing=False)
+        return self._replace(prompts=prompts, hold=hold, pause_reason=reason, awaits_typing=False)
 
     def to_prompt_queue(self, waiting: str = "", line: str = "") -> PromptQueue:
         """Convert to a `PromptQueue`, the read-only form that the dashboard shows.
@@ -90,11 +91,11 @@ class StoredPromptQueue(NamedTuple):
             for prompt in self.prompts
         )
         if self.hold == UNDELIVERED:
-            return PromptQueue(prompts, self.paused, stuck_agent_key=line)
+            return PromptQueue(prompts, self.pause_reason, stuck_agent_key=line)
         if self.stuck:
-            return PromptQueue(prompts, self.paused, waiting=self.stuck, stuck_agent_key=line)
+            return PromptQueue(prompts, self.pause_reason, waiting=self.stuck, stuck_agent_key=line)
         continuation = self.continuation
-        paused = "" if continuation and not self.hold else self.paused  # that pause ends without the user
+        paused = "" if continuation and not self.hold else self.pause_reason  # that pause ends without the user
         obstacle = next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), "")
         if obstacle:
             return PromptQueue(prompts, paused, waiting=obstacle, stuck_agent_key=line, continuation=continuation)
@@ -139,7 +140,7 @@ def _encode_queue(queue: StoredPromptQueue) -> object:
     if not any(prompt.when.kind or prompt.continuation for prompt in queue.prompts):
         return encode_value(queue)
     prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
-    paused = queue._replace(prompts=prompts, hold=BY_USER, paused=_PAUSED_FOR_OLDER_RELEASES)
+    paused = queue._replace(prompts=prompts, hold=BY_USER, pause_reason=_PAUSED_FOR_OLDER_RELEASES)
     return {**encode_value(paused), "actual": encode_value(queue)}
 
 

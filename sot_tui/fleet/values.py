@@ -215,12 +215,12 @@ class QueuedPrompt(NamedTuple):
     when: StartCondition = NOW
 
 
-@json_keys(stuck_agent_key="stuck_line")
+@json_keys(stuck_agent_key="stuck_line", pause_reason="paused")
 class PromptQueue(NamedTuple):
     """The prompts queued for one agent, in delivery order."""
 
     prompts: tuple[QueuedPrompt, ...] = ()
-    paused: str = ""
+    pause_reason: str = ""
     """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
     waiting: str = ""
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""

@@ -155,7 +155,7 @@ async def test_queued_retry_is_not_used_up_by_time_or_by_another_turn(checks):
 @pytest.mark.parametrize("cause", ["paused", "refused"])
 async def test_retries_end_if_one_cannot_be_sent_for_a_minute(engine, checks, cause):
     engine.prompts.refusal = "it has ended" * (cause == "refused")
-    queue = make_queue(paused="by you") if cause == "paused" else None
+    queue = make_queue(pause_reason="by you") if cause == "paused" else None
     await checks.fail_with_tries(queue=queue)
     await checks.show(state=WORKING, queue=queue)
     assert checks.saved.will_retry

@@ -242,7 +242,7 @@ def to_fleet(tasks):
         parts["checks"][key] = task.check._replace(is_merged=task.merge is MergeState.MERGED)
         parts["started_tasks"][key] = StartedTask(f"task:{name}", "tonight")
         if task.has_paused_prompts:
-            parts["queues"][key] = PromptQueue((QueuedPrompt("p", "Go on"),), paused="the agent was ended")
+            parts["queues"][key] = PromptQueue((QueuedPrompt("p", "Go on"),), pause_reason="the agent was ended")
         if task.decision:
             parts["decisions"][f"task:{name}"] = task.decision
         if task.merge:

@@ -233,14 +233,16 @@ def test_timer_is_found_by_a_first_read_although_much_was_logged_after_it(tmp_pa
 
 
 def test_planned_task_whose_prompts_were_paused_by_a_kill_needs_the_user():
-    fleet = make_night(queue=PromptQueue((QueuedPrompt("p", "Go on"),), paused="the agent was ended"))
+    fleet = make_night(queue=PromptQueue((QueuedPrompt("p", "Go on"),), pause_reason="the agent was ended"))
     agent, task = read(fleet)
     assert (task.phase, task.cause) == (Phase.NEEDS_YOU, Cause.PAUSED_PROMPTS)
     assert get_reason_agent_needs_user(fleet, agent, NOW).why is AttentionReason.STALLED
 
 
 def test_prompts_that_the_user_paused_keep_their_own_agent_unfinished_without_calling_them():
-    fleet = make_night(queue=PromptQueue((QueuedPrompt("p", "Go on"),), paused="you pressed Esc"), started_tasks={})
+    fleet = make_night(
+        queue=PromptQueue((QueuedPrompt("p", "Go on"),), pause_reason="you pressed Esc"), started_tasks={}
+    )
     agent, task = read(fleet)
     assert (task.cause, task.is_finished, task.is_users_doing) == (Cause.PAUSED_PROMPTS, False, True)
     assert get_reason_agent_needs_user(fleet, agent, NOW) is None

@@ -80,7 +80,7 @@ class TrySender:
         if records.get(agent.id) is not record:
             return
         refusal = "its queue is paused"
-        if not agent.queue.paused:
+        if not agent.queue.pause_reason:
             prompts = self._core.get(PromptDispatcher)
             result = await prompts.send_prompt(agent.id, record.details.fix_prompt, record.prompt_id)
             refusal = "" if result.succeeded else result.reason

@@ -70,7 +70,7 @@ def _has_work_for_other_terminals(fleet: Fleet, now: float) -> bool:
     for agent in get_roster(fleet):
         if not agent.session:
             continue
-        if agent.queue.prompts and not agent.queue.paused:
+        if agent.queue.prompts and not agent.queue.pause_reason:
             return True
         if agent.check and readiness.takes_a_place(fleet, agent, now):
             return True

@@ -129,7 +129,7 @@ class UsageLimitHandler:
             if isinstance(resumed, TerminalRequestRefused):
                 return CommandOutcome(succeeded=False, message=resumed.message)
             queue = (await self._prompts.wait_until_running()).queues.get(agent.queue_key)
-            if queue and queue.prompts[0].first_task and not queue.paused:  # it never began
+            if queue and queue.prompts[0].first_task and not queue.pause_reason:  # it never began
                 return CommandOutcome(succeeded=True)
         elif row:
             await keyboard.close_usage_limit_dialog(rows, row.id)

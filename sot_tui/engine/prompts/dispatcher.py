@@ -257,7 +257,7 @@ class PromptDispatcher:
     async def _should_skip_pause(self, agent: AgentView, runner: _QueueRunner) -> bool:
         """Return whether a new prompt answers or corrects a stopped turn, and so goes ahead of the paused ones."""
         queue = self._queues.queues.get(agent.queue_key, StoredPromptQueue())
-        if not queue.paused:
+        if not queue.pause_reason:
             return False
         # A `hold` is a pause that only the user can end. Any other pause ends when the stopped turn continues.
         pause_ends_by_itself = agent.will_continue(self._clock.now()) and not queue.hold
@@ -282,8 +282,8 @@ class PromptDispatcher:
             return f"Sent to {name}, ahead of {count} queued" if count else f"Sent to {name}"
         if queue.waiting:
             return f"Queued for {name} ({count} waiting; {queue.waiting})"
-        if queue.paused:
-            return f"Queued for {name} ({count} waiting; paused: {queue.paused})"
+        if queue.pause_reason:
+            return f"Queued for {name} ({count} waiting; paused: {queue.pause_reason})"
         return f"Queued for {name} ({count} waiting)"
 
     async def set_queue_paused(self, to: str, *, paused: bool) -> CommandOutcome:
@@ -297,7 +297,7 @@ class PromptDispatcher:
 
         def pause_or_resume(queue: StoredPromptQueue) -> StoredPromptQueue:
             if not paused:
-                return queue._replace(hold="", paused="", acknowledged=None)
+                return queue._replace(hold="", pause_reason="", acknowledged=None)
             return queue.with_hold(BY_USER, "you paused it")
 
         await self._queues.update_queue(key, pause_or_resume)

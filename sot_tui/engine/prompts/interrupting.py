@@ -61,7 +61,7 @@ class TurnInterrupter:
         if going_on := self._describe_background_work(agent):
             sentence += f". Still running in the background: {going_on}"
         queue = queues.queues.get(agent.queue_key)
-        return sentence + (". Its queue is paused" if queue and queue.paused else "")
+        return sentence + (". Its queue is paused" if queue and queue.pause_reason else "")
 
     async def stop_background_work(self, agent: AgentView) -> None:
         """End the sub-agents and background commands that outlive a stopped turn. Raises RefusedError."""

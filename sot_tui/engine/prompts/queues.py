@@ -182,7 +182,7 @@ class PromptQueueStore:
                 )
             # The user has dealt with the prompt that failed, so the pause stays but no longer needs them.
             if queue.hold == queue_file.UNDELIVERED and index == 0 and position is None:
-                queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
+                queue = queue._replace(hold=queue_file.BY_USER, pause_reason="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
         await self.update_queue(self._find_queue_key(prompt_id), edit_or_move_prompt)
@@ -198,7 +198,7 @@ class PromptQueueStore:
             prompt = prompt._replace(obstacle="", needs_user=False)
             prompts.insert(sum(bool(queued.attempt) for queued in prompts) if is_now else index, prompt)
             if queue.hold == queue_file.UNDELIVERED and index == 0:
-                queue = queue._replace(hold=queue_file.BY_USER, paused="a prompt could not be delivered")
+                queue = queue._replace(hold=queue_file.BY_USER, pause_reason="a prompt could not be delivered")
             return queue._replace(prompts=tuple(prompts))
 
         await self.update_queue(self._find_queue_key(prompt_id), reschedule)
@@ -212,7 +212,9 @@ class PromptQueueStore:
                 return queue
             changed = prompt._replace(obstacle=verdict.obstacle, needs_user=verdict.needs_user)
             if verdict.is_met:
-                changed = changed._replace(when=NOW, skips_pause=queue.paused == route.LIMIT and not queue.continuation)
+                changed = changed._replace(
+                    when=NOW, skips_pause=queue.pause_reason == route.LIMIT and not queue.continuation
+                )
             if changed == prompt:
                 return queue
             prompts = [changed if queued is prompt else queued for queued in queue.prompts]

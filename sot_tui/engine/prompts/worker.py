@@ -266,7 +266,7 @@ class PromptQueueWorker:
             )
         if queue.hold:
             return queue
-        return queue._replace(paused=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
+        return queue._replace(pause_reason=stop, hold=AGENT_ENDED if stop == route.CUT_OFF else "")
 
     def _hold_queue_if_overtaken(self, queue: StoredPromptQueue) -> StoredPromptQueue:
         """Hold a prompt that waited while the user typed one in the terminal, because that may be the same one."""
@@ -370,7 +370,7 @@ class PromptQueueWorker:
 
 
 def _is_held_by_pause(queue: StoredPromptQueue, prompt: StoredPrompt) -> bool:
-    return bool(queue.paused) and not prompt.skips_pause
+    return bool(queue.pause_reason) and not prompt.skips_pause
 
 
 def _is_due(queue: StoredPromptQueue, prompt: StoredPrompt) -> bool:
@@ -398,7 +398,7 @@ def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:
 
 def _hold_after_agent_ended(queue: StoredPromptQueue) -> StoredPromptQueue:
     if queue.hold:  # it keeps its reason, but no prompt may go ahead of it any more
-        return queue.with_hold(queue.hold, queue.paused)
+        return queue.with_hold(queue.hold, queue.pause_reason)
     return queue.with_hold(AGENT_ENDED, "the agent was ended")
 
 

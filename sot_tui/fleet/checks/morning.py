@@ -114,7 +114,7 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
     if status.state is State.ENDED and row and (agent.check or row.has_crashed or row.interrupted_at):
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
     if agent.stuck_queue:
-        return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.paused)
+        return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.pause_reason)
     if (
         agent.check and row and row.task_first_line and status.state not in _BY_STATE
     ):  # its turn was stopped, or never came

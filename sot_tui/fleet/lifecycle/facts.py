@@ -99,7 +99,7 @@ def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     if agent.will_continue(now) or _is_stop_unreviewed(fleet, agent, now):
         return Finding(Cause.CONTINUES, since=since)
     is_sending = any(prompt.sending for prompt in queue.prompts)
-    if is_sending or (queue.due_prompts and not queue.paused and state is not State.LIMITED):
+    if is_sending or (queue.due_prompts and not queue.pause_reason and state is not State.LIMITED):
         return Finding(Cause.PROMPT, since=queue.prompts[0].queued_at)
     if agent.task and state is State.SILENT:
         return Finding(Cause.STARTING if status.is_starting else Cause.NO_STATUS, since=since)
@@ -144,7 +144,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
     if state is State.BLOCKED and not has_ended_with_question(agent, now):
         return Finding(Cause.DIALOG, status.summary, since)
     if agent.stuck_queue and not agent.end_reason:
-        obstacle = agent.stuck_queue.paused.removeprefix("a prompt was not delivered: ")  # the cause says so
+        obstacle = agent.stuck_queue.pause_reason.removeprefix("a prompt was not delivered: ")  # the cause says so
         return Finding(Cause.UNDELIVERED, obstacle or agent.stuck_queue.waiting, since)
     if state in _STOPS:
         return Finding(_STOPS[state], status.summary, since)
@@ -201,7 +201,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
 def _is_our_prompt_stuck(agent: AgentView) -> bool:
     """Return whether the undelivered prompt is the engine's own (the task, a retry or a "continue"), not the user's."""
     queue = agent.stuck_queue
-    if not (queue and queue.paused and agent.task):
+    if not (queue and queue.pause_reason and agent.task):
         return False
     prompt = queue.prompts[0]
     is_try = agent.check is not None and agent.check.will_retry

@@ -27,7 +27,7 @@ def awaits_first_prompt(agent: AgentView) -> bool:
 
 def is_starting_up(agent: AgentView) -> bool:
     """Return whether only the agent's own start stands between it and its task."""
-    return awaits_first_prompt(agent) and not (agent.end_reason or agent.queue.paused)
+    return awaits_first_prompt(agent) and not (agent.end_reason or agent.queue.pause_reason)
 
 
 class FirstStarts:

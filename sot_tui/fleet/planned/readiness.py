@@ -64,7 +64,7 @@ def takes_a_place(fleet: Fleet, agent: AgentView, now: float) -> bool:
         return not is_unproved and status.until <= now + _SOON_SECS
     if _is_failure_unexplained(agent, now):
         return True
-    if not (agent.check and agent.check.has_tries_left) or agent.end_reason or agent.queue.paused:
+    if not (agent.check and agent.check.has_tries_left) or agent.end_reason or agent.queue.pause_reason:
         return False
     task = decide_agent_phase(fleet, agent, now)
     return task.is_being_checked or task.cause is Cause.RETRY
@@ -81,7 +81,7 @@ def can_take_prompt(agent: AgentView, now: float) -> bool:
     status = agent.status(now)
     queue = agent.queue
     is_limited = status.state is State.LIMITED and now < status.until
-    return not (status.is_mid_turn or is_limited or queue.paused or queue.due_prompts)
+    return not (status.is_mid_turn or is_limited or queue.pause_reason or queue.due_prompts)
 
 
 def count_prompts_awaiting_place(fleet: Fleet, now: float) -> int:

@@ -52,7 +52,7 @@ def check_whether_turn_has_ended(
     is_wait_over = task is not None and status.state is State.WAITING and task.phase is not Phase.WORKING
     if is_wait_over or (is_between_turns(agent, now) and not (awaits_reply or turn_is_due)):
         queue = agent.queue
-        return TurnWaitStatus(words, None if queue.prompts and not queue.paused else "done", status.summary)
+        return TurnWaitStatus(words, None if queue.prompts and not queue.pause_reason else "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
         return TurnWaitStatus(words, "ended", "its session has ended")
     is_retried = status.state is State.ERROR and agent.will_continue(now)

@@ -181,7 +181,7 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
     if queue.prompts:
         tail.append(
             StyledTextSpan(
-                f" {format_queued_prompt_count(queue, narrow=narrow)}", "strong" if queue.paused else "second"
+                f" {format_queued_prompt_count(queue, narrow=narrow)}", "strong" if queue.pause_reason else "second"
             )
         )
     if mail.count_status is MailCountStatus.FAULT:

@@ -103,7 +103,7 @@ class PromptBoxWithQueueSummary(Vertical):
                 show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
                 show.make_sanitized_content(
                     explain_why_prompt_queue_is_waiting(queue, self._window_state.now()),
-                    "b" if queue.paused else "",
+                    "b" if queue.pause_reason else "",
                 ),
                 show.make_sanitized_content(
                     "" if self.draft_being_edited else f"{key_label_for('queue')} opens it", "$second"
@@ -195,15 +195,15 @@ class PromptBoxWithQueueSummary(Vertical):
 def format_queued_prompt_count(queue: PromptQueue, *, narrow: bool) -> str:
     """Format a queue's length for the agent list, such as "2 queued, paused"."""
     count = len(queue.prompts)
-    if queue.paused:
+    if queue.pause_reason:
         return f"{count} paused" if narrow else f"{count} queued, paused"
     return f"{count} queued"
 
 
 def explain_why_prompt_queue_is_waiting(queue: PromptQueue, now: float) -> str:
     """Return why a queue's next prompt is not being sent, such as "Paused: …"; empty if there is no special reason."""
-    if queue.paused:
-        return f"Paused: {queue.paused}"
+    if queue.pause_reason:
+        return f"Paused: {queue.pause_reason}"
     if queue.prompts and not (queue.due_prompts or queue.waiting):
         return f"Waiting: {format_condition(queue.prompts[0].when, now)}"
     return f"Waiting: {queue.waiting}" if queue.waiting else ""

@@ -105,7 +105,7 @@ class PromptQueueDialog(Dialog[None]):
         self.set_widget_line(
             "queue-state",
             bar.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
-            "b" if queue.paused else "$second",
+            "b" if queue.pause_reason else "$second",
         )
         self._list.set_line_keys([prompt.id for prompt in queue.prompts])
         self._list.repaint()
@@ -148,7 +148,7 @@ class PromptQueueDialog(Dialog[None]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Label the pause key "resume" while the queue is paused."""
-        return "resume" if action.name == "pause" and self._prompt_queue.paused else action.label
+        return "resume" if action.name == "pause" and self._prompt_queue.pause_reason else action.label
 
     def explain_why_action_unavailable(self, name: str) -> str:
         reason = super().explain_why_action_unavailable(name)
@@ -281,7 +281,7 @@ class PromptQueueDialog(Dialog[None]):
     @work(group=OPENING, exit_on_error=False)
     async def action_pause(self) -> None:
         line = find_recipient_entry(self.window_state, self._target)
-        pause = not self._prompt_queue.paused
+        pause = not self._prompt_queue.pause_reason
         outcome = await self.window_state.client.run_command(
             SetPromptQueuePaused(line.agent.id if line else self._target, pause)
         )

@@ -40,7 +40,7 @@ def put_in_worktree(scene, folder="/src/worktrees/shop-wt-tax"):
     [
         pytest.param(lambda scene: scene.put("api", "o"), id="running"),
         pytest.param(lambda scene: scene.put("api", "x"), id="crashed"),
-        pytest.param(lambda scene: scene.queue("api", "next prompt", paused="by you"), id="queue"),
+        pytest.param(lambda scene: scene.queue("api", "next prompt", pause_reason="by you"), id="queue"),
         pytest.param(lambda scene: change(scene, mail={"api-box": unread_summary(1)}), id="mail"),
         pytest.param(lambda scene: change(scene, rows={**scene.fleet.rows, "side": SHELL}), id="shell"),
         pytest.param(put_in_worktree, id="worktree"),

@@ -31,7 +31,7 @@ pytestmark = pytest.mark.guard
 RESUMED = {"state": IDLE, "check": UNCHECKED, "session": NO_TURN}
 CUT_OFF = {"interrupted": NOW - 1000}
 UNREADABLE = {"session": NO_TURN | {"agent": "own", "title": ""}}
-STUCK = make_queue("continue", paused="it was not delivered", stuck_agent_key=AGENT)
+STUCK = make_queue("continue", pause_reason="it was not delivered", stuck_agent_key=AGENT)
 TASK = StoredTask(make_task(), RUNNING, row=ROW, run_started_at=STARTED - 5000)
 SAME_RUN = TASK._replace(run_started_at=STARTED)
 
@@ -60,9 +60,9 @@ async def start(engine, stored=TASK, **changes):
         pytest.param(TASK, at_limit(NOW + 3600), id="limited"),
         pytest.param(TASK, at_limit(NOW - 3600) | {"queue": make_queue()}, id="reset, with a prompt"),
         pytest.param(TASK, {"queue": make_queue()}, id="a prompt is due"),
-        pytest.param(TASK, {"queue": make_queue(sending=True, paused="by you")}, id="a prompt is on its way"),
+        pytest.param(TASK, {"queue": make_queue(sending=True, pause_reason="by you")}, id="a prompt is on its way"),
         pytest.param(TASK, {"queue": STUCK._replace(prompts=make_queue().prompts)}, id="the user's prompt is stuck"),
-        pytest.param(TASK, {"queue": STUCK._replace(paused="")}, id="stuck behind a draft"),
+        pytest.param(TASK, {"queue": STUCK._replace(pause_reason="")}, id="stuck behind a draft"),
         pytest.param(TASK, {"queue": STUCK, **UNREADABLE}, id="stuck, and may have arrived"),
         pytest.param(SAME_RUN, {"queue": STUCK}, id="stuck without a reboot"),
         pytest.param(SAME_RUN, {"row": CUT_OFF}, id="cut off without a reboot"),
@@ -166,5 +166,8 @@ async def test_prompt_of_a_task_whose_variables_are_lost_waits_for_the_user(engi
     engine.lacks = "it would lack API_KEY"
     await look(engine)
     queue = engine.prompts.queue
-    assert (queue.paused, [prompt.text for prompt in queue.prompts]) == ("held: it would lack API_KEY", ["continue"])
+    assert (queue.pause_reason, [prompt.text for prompt in queue.prompts]) == (
+        "held: it would lack API_KEY",
+        ["continue"],
+    )
     assert (engine.prompts.sent, engine.on_disk.tasks) == ([], ())

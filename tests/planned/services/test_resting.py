@@ -103,7 +103,7 @@ async def test_finished_agent_is_stopped_whatever_it_has_left(engine, changes):
         {"check": UNCHECKED},
         {"row": {"started": FINISHED + 1}},
         {"state": ""},
-        {"queue": make_queue(paused="by you")},
+        {"queue": make_queue(pause_reason="by you")},
         {"session": {"wakes_at": NOW + 600}},
         {"report": {"parts": (BackgroundTask("2", WORKING, "a sub-agent", FINISHED),)}},
         {"hand_overs": {ROW: "codex"}},

@@ -130,7 +130,7 @@ async def test_removal_of_a_continue_is_remembered_only_if_the_user_did_it(engin
 
 @pytest.mark.parametrize("is_rescheduled", [False, True])
 async def test_queue_stays_paused_but_needs_nobody_once_an_undelivered_prompt_is_handled(engine, is_rescheduled):
-    await engine.enqueue("first", "second", hold=UNDELIVERED, paused="it broke")
+    await engine.enqueue("first", "second", hold=UNDELIVERED, pause_reason="it broke")
     await (engine.store.reschedule_prompt("first", LATER) if is_rescheduled else engine.store.edit_prompt("first"))
     assert engine.queue.hold == BY_USER
 
@@ -148,7 +148,7 @@ async def test_queue_reports_a_failed_hand_over_unless_the_user_holds_it(engine,
     await engine.store.add_prompt(API, StoredPrompt("id", "next"), "api", "")
     await engine.store.update_queue(API, lambda queue: queue.with_hold(hold, "earlier"))
     await engine.store.hold_until_prompted("api", "failed")
-    assert (engine.store.queues[API].hold, engine.store.queues[API].paused) == (hold or AGENT_ENDED, reason)
+    assert (engine.store.queues[API].hold, engine.store.queues[API].pause_reason) == (hold or AGENT_ENDED, reason)
 
 
 @pytest.mark.parametrize(("judged", "is_met"), [(LATER._replace(at=1), True), (LATER, False)])
@@ -163,7 +163,7 @@ async def test_waiting_prompt_is_not_released_until_its_own_condition_is_met(eng
     [(make_prompt(), route.LIMIT, True), (make_prompt(), route.ERROR, False), (CONTINUE, route.LIMIT, False)],
 )
 async def test_released_prompt_skips_only_the_pause_of_a_limit(engine, first, paused, skips):
-    await engine.enqueue(first, make_prompt("later", when=LATER), paused=paused)
+    await engine.enqueue(first, make_prompt("later", when=LATER), pause_reason=paused)
     await engine.store.record_verdict("later", LATER, ConditionVerdict(is_met=True))
     assert engine.queue.prompts[0 if skips else 1] == make_prompt("later", when=NOW, skips_pause=skips)
 

@@ -47,7 +47,7 @@ class ResumedQueue:
     async def step_through(self, *routes):
         for self.route in routes:
             await self.worker.deliver_next_prompt_if_ready(get_roster(FLEET).find(FAILED.handle))
-        return self.queues["key"].paused
+        return self.queues["key"].pause_reason
 
 
 @pytest.mark.parametrize(

@@ -81,7 +81,7 @@ async def test_only_a_first_task_waits_for_an_ended_agent_to_restart(engine, pro
     engine.show(phase=ENDED)
     await engine.enqueue(prompt, **queue)
     await sleep(1)
-    assert (engine.route.sent, (engine.queue.hold, engine.queue.paused)) == ([], expected)
+    assert (engine.route.sent, (engine.queue.hold, engine.queue.pause_reason)) == ([], expected)
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ async def test_queue_pauses_after_an_interrupted_turn_until_resumed(engine, agen
     engine.route.report(**readiness)
     await engine.enqueue("next", acknowledged="")
     await sleep(1)
-    assert (engine.route.sent, engine.queue.paused, engine.queue.hold) == ([], paused, hold)
+    assert (engine.route.sent, engine.queue.pause_reason, engine.queue.hold) == ([], paused, hold)
     await engine.prompts.set_queue_paused(API, paused=False)
     await sleep(1)
     assert engine.route.sent == ["next"]
@@ -161,7 +161,7 @@ async def test_older_failure_does_not_pause_the_queue_once_the_route_reports_a_n
     engine.route.report(busy=True)
     await engine.enqueue("next", acknowledged="")
     await sleep(1)
-    assert engine.queue.paused == ""
+    assert engine.queue.pause_reason == ""
 
 
 async def test_next_prompt_does_not_answer_a_question_that_a_hook_has_recorded(engine):
@@ -169,7 +169,7 @@ async def test_next_prompt_does_not_answer_a_question_that_a_hook_has_recorded(e
     engine.core.update_fleet(registry_entries={"api": entry})
     await engine.enqueue("next", acknowledged="")
     await sleep(1)
-    assert (engine.route.sent, engine.queue.paused) == ([], route.QUESTION)
+    assert (engine.route.sent, engine.queue.pause_reason) == ([], route.QUESTION)
 
 
 @pytest.mark.parametrize(
@@ -190,7 +190,7 @@ async def test_resume_does_not_cover_a_later_stop(engine, steps, paused):
     for engine.route.route_id, stop in steps:
         engine.route.report(stop=stop, turn="other", obstacle=DRAFT, busy=not stop)
         await sleep(4)
-    assert engine.queue.paused == paused
+    assert engine.queue.pause_reason == paused
 
 
 async def test_resume_covers_a_stop_that_the_route_can_only_report_later(engine):
@@ -250,7 +250,7 @@ async def test_old_stop_that_still_shows_after_a_prompt_is_ignored_only_after_a_
 async def test_pause_stays_for_the_other_prompts_after_one_has_skipped_it(engine, queue, second):
     await engine.enqueue(make_prompt("fix", skips_pause=True), second, **queue)
     await sleep(1)
-    assert (engine.route.sent, engine.queue.paused) == (["fix"], queue["paused"])
+    assert (engine.route.sent, engine.queue.pause_reason) == (["fix"], queue["paused"])
 
 
 @pytest.mark.parametrize("waiting", [{"needs_typing": True, "obstacle": "type there"}, {"obstacle": DRAFT}])

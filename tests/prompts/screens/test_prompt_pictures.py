@@ -26,7 +26,9 @@ PICTURES = {
 async def test_picture(name, size, svg, txt):
     _, agent, keys = PICTURES[name]
     scene = Scene(TYPICAL_AGENTS)
-    scene.queue("billing", "Add a test for the 7% rate", "Then:\n- update the docs\n- commit", paused="you pressed Esc")
+    scene.queue(
+        "billing", "Add a test for the 7% rate", "Then:\n- update the docs\n- commit", pause_reason="you pressed Esc"
+    )
     scene.queue("shop", "Run the linter")
     scene.answers[SendPrompt] = SendPromptResult(
         succeeded=False, message="its queue could not be saved: the disk is full"

@@ -199,7 +199,7 @@ TURN = StartCondition(IN_TURN)
         (make_row(), queue(TURN, TURN), ["p0"]),
         (make_row("working"), queue(TURN), []),
         (make_row("error", summary=f"{LIMIT} · resets 11:59pm (UTC)"), queue(TURN), []),
-        (make_row(), queue(TURN, paused="by you"), []),
+        (make_row(), queue(TURN, pause_reason="by you"), []),
         (make_row(), queue(StartCondition(), TURN), []),
     ],
     ids=["idle", "working", "limited", "paused", "another is due"],

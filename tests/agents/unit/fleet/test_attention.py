@@ -56,7 +56,7 @@ def test_ended_agent_needs_the_user_only_if_it_crashed(activity, reasons):
 @pytest.mark.parametrize(("stuck_line", "reasons"), [("api-box", [AttentionReason.UNDELIVERED]), ("", [])])
 def test_paused_queue_needs_the_user_only_after_a_failed_delivery(stuck_line, reasons):
     scene = Scene({"api": "o"})
-    scene.queue("api", "Go on", paused="it was paused", stuck_agent_key=stuck_line)
+    scene.queue("api", "Go on", pause_reason="it was paused", stuck_agent_key=stuck_line)
     assert list_reasons(scene.fleet) == reasons
 
 
@@ -166,7 +166,7 @@ def test_line_shows_a_check_review_or_hold_that_needs_attention():
     assert AgentReview(findings=2, open_findings=2).format_badge(None, None) == "2 findings"
     queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_agent_key="row:r")
     held = make_fleet(make_row(interrupted_at=NOW), queues={"row:r": queue})
-    assert build_display_status(held, first(held), NOW).summary == queue.paused
+    assert build_display_status(held, first(held), NOW).summary == queue.pause_reason
 
 
 @pytest.mark.guard
@@ -197,7 +197,7 @@ def test_snooze_ends_on_more_feedback_or_another_question(before, after):
 @pytest.mark.parametrize(
     "stored",
     [
-        queue_file.StoredPromptQueue(hold=queue_file.UNDELIVERED, paused="the cause"),
+        queue_file.StoredPromptQueue(hold=queue_file.UNDELIVERED, pause_reason="the cause"),
         queue_file.StoredPromptQueue(stuck="the cause"),
         queue_file.StoredPromptQueue((queue_file.StoredPrompt("p", "go", obstacle="the cause", needs_user=True),)),
     ],
@@ -231,7 +231,11 @@ def test_question_in_text_or_by_mail_is_not_a_dialog():
 @pytest.mark.guard
 def test_queued_continue_does_not_hide_a_pause_that_only_the_user_can_end():
     prompt = queue_file.StoredPrompt("p", "go", skips_pause=True, continuation=Continuation())
-    assert queue_file.StoredPromptQueue((prompt,), hold=queue_file.BY_USER, paused="by you").to_prompt_queue().paused
+    assert (
+        queue_file.StoredPromptQueue((prompt,), hold=queue_file.BY_USER, pause_reason="by you")
+        .to_prompt_queue()
+        .pause_reason
+    )
 
 
 @pytest.mark.guard
