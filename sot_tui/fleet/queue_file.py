@@ -93,15 +93,15 @@ class StoredPromptQueue(NamedTuple):
         if self.hold == UNDELIVERED:
             return PromptQueue(prompts, self.pause_reason, stuck_agent_key=line)
         if self.stuck:
-            return PromptQueue(prompts, self.pause_reason, waiting=self.stuck, stuck_agent_key=line)
+            return PromptQueue(prompts, self.pause_reason, wait_reason=self.stuck, stuck_agent_key=line)
         continuation = self.continuation
         paused = "" if continuation and not self.hold else self.pause_reason  # that pause ends without the user
         obstacle = next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), "")
         if obstacle:
-            return PromptQueue(prompts, paused, waiting=obstacle, stuck_agent_key=line, continuation=continuation)
+            return PromptQueue(prompts, paused, wait_reason=obstacle, stuck_agent_key=line, continuation=continuation)
         if self.prompts and not waiting:
             waiting = self.prompts[0].obstacle
-        return PromptQueue(prompts, paused, waiting=waiting, continuation=continuation)
+        return PromptQueue(prompts, paused, wait_reason=waiting, continuation=continuation)
 
 
 class QueueFileContents(NamedTuple):

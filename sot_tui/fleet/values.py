@@ -215,14 +215,14 @@ class QueuedPrompt(NamedTuple):
     when: StartCondition = NOW
 
 
-@json_keys(stuck_agent_key="stuck_line", pause_reason="paused")
+@json_keys(stuck_agent_key="stuck_line", pause_reason="paused", wait_reason="waiting")
 class PromptQueue(NamedTuple):
     """The prompts queued for one agent, in delivery order."""
 
     prompts: tuple[QueuedPrompt, ...] = ()
     pause_reason: str = ""
     """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
-    waiting: str = ""
+    wait_reason: str = ""
     """What delays the next prompt although the agent is idle, such as a draft in its input box."""
     stuck_agent_key: str = ""
     """The agent's `wire_key` if a prompt could not be delivered and the user must act."""

@@ -41,5 +41,7 @@ def _explain_why_typing_must_wait(agent: AgentView, now: float) -> str:
     if agent.is_setting_up or agent.evidence.best_status_report.state == WORKING:
         return policy.WORKING
     # The line would be in the way of a prompt. One that is held up may be waiting for that very line to be sent.
-    is_prompt_next = agent.queue.due_prompts and not agent.queue.pause_reason and agent.queue.waiting != input_box.DRAFT
+    is_prompt_next = (
+        agent.queue.due_prompts and not agent.queue.pause_reason and agent.queue.wait_reason != input_box.DRAFT
+    )
     return "a prompt goes first" if is_prompt_next else ""

@@ -280,8 +280,8 @@ class PromptDispatcher:
         count = len(queue.prompts)
         if delivered:
             return f"Sent to {name}, ahead of {count} queued" if count else f"Sent to {name}"
-        if queue.waiting:
-            return f"Queued for {name} ({count} waiting; {queue.waiting})"
+        if queue.wait_reason:
+            return f"Queued for {name} ({count} waiting; {queue.wait_reason})"
         if queue.pause_reason:
             return f"Queued for {name} ({count} waiting; paused: {queue.pause_reason})"
         return f"Queued for {name} ({count} waiting)"

@@ -145,7 +145,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
         return Finding(Cause.DIALOG, status.summary, since)
     if agent.stuck_queue and not agent.end_reason:
         obstacle = agent.stuck_queue.pause_reason.removeprefix("a prompt was not delivered: ")  # the cause says so
-        return Finding(Cause.UNDELIVERED, obstacle or agent.stuck_queue.waiting, since)
+        return Finding(Cause.UNDELIVERED, obstacle or agent.stuck_queue.wait_reason, since)
     if state in _STOPS:
         return Finding(_STOPS[state], status.summary, since)
     if row and agent.end_reason and row.interrupted_at:

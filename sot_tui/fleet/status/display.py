@@ -86,7 +86,7 @@ def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
     if fleet.allowed_request_ids and fleet.has_allowed(agent.all_requests):
         return f"Allowed, and waits for a place: {derived.summary}"
     if queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
-        return f"a prompt was not delivered: {queue.waiting}" if queue.waiting else queue.pause_reason
+        return f"a prompt was not delivered: {queue.wait_reason}" if queue.wait_reason else queue.pause_reason
     if queue and state is State.INTERRUPTED and queue.pause_reason.startswith("held: "):
         return queue.pause_reason
     return _describe_phase(fleet, agent, now) or derived.summary

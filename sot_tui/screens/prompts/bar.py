@@ -204,6 +204,6 @@ def explain_why_prompt_queue_is_waiting(queue: PromptQueue, now: float) -> str:
     """Return why a queue's next prompt is not being sent, such as "Paused: …"; empty if there is no special reason."""
     if queue.pause_reason:
         return f"Paused: {queue.pause_reason}"
-    if queue.prompts and not (queue.due_prompts or queue.waiting):
+    if queue.prompts and not (queue.due_prompts or queue.wait_reason):
         return f"Waiting: {format_condition(queue.prompts[0].when, now)}"
-    return f"Waiting: {queue.waiting}" if queue.waiting else ""
+    return f"Waiting: {queue.wait_reason}" if queue.wait_reason else ""

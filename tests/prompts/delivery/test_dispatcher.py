@@ -201,7 +201,7 @@ async def test_queue_of_a_removed_terminal_stays_until_its_drafts_are_saved(engi
     await engine.enqueue(make_prompt("begun", attempt="keys"), "next", key="row:removed")
     await sleep(1)
     assert engine.queued == ["begun", "next"]
-    assert "No space" in engine.core.fleet.queues["row:removed"].waiting
+    assert "No space" in engine.core.fleet.queues["row:removed"].wait_reason
     engine.disk.full = ""
     await sleep(4)
     reasons = {draft.text: draft.refused.partition(":")[0] for draft in engine.drafts}
