@@ -50,7 +50,7 @@ class StoredPrompt(NamedTuple):
     """When `attempt` began. In the agent's log, only its time tells a prompt from an earlier one with the same text."""
 
 
-@json_keys(pause_reason="paused")
+@json_keys(pause_reason="paused", stuck_reason="stuck")
 class StoredPromptQueue(NamedTuple):
     """One agent's prompt queue, as stored on disk."""
 
@@ -65,7 +65,7 @@ class StoredPromptQueue(NamedTuple):
     """The cause of a pause that only the user can end."""
     pause_reason: str = ""
     """The displayed reason for the pause, whether it comes from `hold` or from a stopped turn."""
-    stuck: str = ""
+    stuck_reason: str = ""
     """What keeps the next prompt from the agent until the user acts, without a pause. `sot-tui list` reads it here."""
     awaits_typing: bool = False
     """After Esc, the next prompt cannot be sent until the user has acted in the agent's terminal."""
@@ -92,8 +92,8 @@ class StoredPromptQueue(NamedTuple):
         )
         if self.hold == UNDELIVERED:
             return PromptQueue(prompts, self.pause_reason, stuck_agent_key=line)
-        if self.stuck:
-            return PromptQueue(prompts, self.pause_reason, wait_reason=self.stuck, stuck_agent_key=line)
+        if self.stuck_reason:
+            return PromptQueue(prompts, self.pause_reason, wait_reason=self.stuck_reason, stuck_agent_key=line)
         continuation = self.continuation
         paused = "" if continuation and not self.hold else self.pause_reason  # that pause ends without the user
         obstacle = next((prompt.obstacle for prompt in self.prompts if prompt.needs_user), "")

@@ -212,7 +212,7 @@ class PromptQueueWorker:
         is_overdue = self._blocked_since is not None and now - self._blocked_since > STUCK_SECS
         stuck = obstacle if needs_user or is_overdue else ""
         self._queues.set_waiting_reason(self._key, obstacle, agent.wire_key)
-        await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck=stuck))
+        await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck_reason=stuck))
 
     async def _check_readiness(self, agent: AgentView, prompt_route: PromptRoute) -> PromptReadiness:
         """Return whether the agent can accept a prompt.

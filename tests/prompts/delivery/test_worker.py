@@ -418,4 +418,4 @@ async def test_queue_needs_the_user_if_an_idle_agent_cannot_take_its_prompt(engi
     await sleep(1)
     engine.clock.advance(secs)
     await sleep(1)
-    assert (engine.queue.stuck, bool(engine.agent.stuck_queue)) == (stuck, bool(stuck))
+    assert (engine.queue.stuck_reason, bool(engine.agent.stuck_queue)) == (stuck, bool(stuck))

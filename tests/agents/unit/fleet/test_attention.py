@@ -198,7 +198,7 @@ def test_snooze_ends_on_more_feedback_or_another_question(before, after):
     "stored",
     [
         queue_file.StoredPromptQueue(hold=queue_file.UNDELIVERED, pause_reason="the cause"),
-        queue_file.StoredPromptQueue(stuck="the cause"),
+        queue_file.StoredPromptQueue(stuck_reason="the cause"),
         queue_file.StoredPromptQueue((queue_file.StoredPrompt("p", "go", obstacle="the cause", needs_user=True),)),
     ],
 )
