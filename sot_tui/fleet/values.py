@@ -204,13 +204,14 @@ class Continuation(NamedTuple):
     stopped_turn: TurnMark | None = None
 
 
+@json_keys(is_sending="sending")
 class QueuedPrompt(NamedTuple):
     """A prompt from the user that has not been delivered to its agent yet."""
 
     id: str
     text: str
     queued_at: float = 0.0
-    sending: bool = False
+    is_sending: bool = False
     """Delivery has begun, so it can no longer be changed."""
     when: StartCondition = NOW
 

@@ -99,7 +99,7 @@ class FinishedTask:
 
     async def send_back(self, *, is_delivered=True):
         await self.core.get(VersionTracker).keep_through_resolution(self.agent, "back")
-        await self.show(queue=PromptQueue((QueuedPrompt("back", "Resolve it", sending=is_delivered),)))
+        await self.show(queue=PromptQueue((QueuedPrompt("back", "Resolve it", is_sending=is_delivered),)))
         await self.show()
 
 

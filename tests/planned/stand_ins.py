@@ -75,7 +75,7 @@ def at_limit(until):
 
 
 def make_queue(text="Now the refunds", *, sending=False, **state):
-    return PromptQueue((QueuedPrompt("p1", text, sending=sending),), **state)
+    return PromptQueue((QueuedPrompt("p1", text, is_sending=sending),), **state)
 
 
 def make_task(name="tax", **fields):

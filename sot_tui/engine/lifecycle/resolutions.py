@@ -25,7 +25,7 @@ def follow_resolution(resolution: Resolution, agent: AgentView, now: float) -> R
         return resolution if began in {0.0, resolution.turn_started} else None
     queued = next((prompt for prompt in agent.queue.prompts if prompt.id == resolution.prompt_id), None)
     if queued:
-        resolution = resolution._replace(sent_at=now if queued.sending else 0.0)
+        resolution = resolution._replace(sent_at=now if queued.is_sending else 0.0)
     if not began or not get_turn(agent, now).mark.is_after(resolution.asked_after, resolution.asked_at):
         return resolution
     is_its_turn = resolution.sent_at and is_within(began, resolution.sent_at, BEGIN_SECS)

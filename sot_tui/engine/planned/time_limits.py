@@ -116,7 +116,7 @@ class TimeLimits:
         agent = get_roster(self._core.fleet).find_in_terminal(row)
         if not (agent and agent.evidence.stop_reason) or row in self._stopping:
             return None
-        return None if any(prompt.sending for prompt in agent.queue.prompts) else agent
+        return None if any(prompt.is_sending for prompt in agent.queue.prompts) else agent
 
     async def _has_gone_on_by_itself(self, row: str) -> bool:
         """Return whether a stopped agent works again without the user, and so must be stopped again.

@@ -98,7 +98,7 @@ def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
         return None
     if agent.will_continue(now) or _is_stop_unreviewed(fleet, agent, now):
         return Finding(Cause.CONTINUES, since=since)
-    is_sending = any(prompt.sending for prompt in queue.prompts)
+    is_sending = any(prompt.is_sending for prompt in queue.prompts)
     if is_sending or (queue.due_prompts and not queue.pause_reason and state is not State.LIMITED):
         return Finding(Cause.PROMPT, since=queue.prompts[0].queued_at)
     if agent.task and state is State.SILENT:

@@ -111,7 +111,7 @@ class PromptQueueDialog(Dialog[None]):
         self._list.repaint()
         self._show_preview()
         if self._box.draft:
-            is_queued = any(prompt.id == self._edited_id and not prompt.sending for prompt in queue.prompts)
+            is_queued = any(prompt.id == self._edited_id and not prompt.is_sending for prompt in queue.prompts)
             self._box.set_border_title_and_hint("Edit prompt", "" if is_queued else "it has left the queue")
         self.update_key_hint_line()
 
@@ -130,7 +130,7 @@ class PromptQueueDialog(Dialog[None]):
         for number, prompt in enumerate(self._prompt_queue.prompts, 1):
             if prompt.id == prompt_id:
                 head = f"{number:>2}  "
-                tail = " sending " if prompt.sending else " "
+                tail = " sending " if prompt.is_sending else " "
                 if prompt.when.kind:
                     tail = f" {show.sanitize(format_condition(prompt.when, self.window_state.now()))[: width // 2]} "
                 text = show.sanitize(" ".join(prompt.text[: 4 * width].split()))
@@ -156,7 +156,7 @@ class PromptQueueDialog(Dialog[None]):
             return reason
         if self._selected_index is None:
             return "Nothing is queued"
-        if name in _CHANGES_PROMPT and self._selected_prompt().sending:
+        if name in _CHANGES_PROMPT and self._selected_prompt().is_sending:
             return "This prompt is being sent"
         if name == "move_up" and self._selected_index == 0:
             return "It is already the first"

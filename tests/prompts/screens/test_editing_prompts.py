@@ -229,7 +229,7 @@ async def test_changing_a_queued_prompt_in_the_dialog_loses_nothing_and_does_not
         await one.app.push_screen(dialog := PromptQueueDialog(window, window.find_agent_list_entry(A)))
         box = dialog.query_one(prompt_box.PromptBox)
         assert "Nothing is queued" in dialog.explain_why_action_unavailable("edit")
-        await show(QueuedPrompt("1", "first", sending=True))
+        await show(QueuedPrompt("1", "first", is_sending=True))
         assert "being sent" in dialog.explain_why_action_unavailable("delete")
 
         await show(QueuedPrompt("1", f"first{CLEAR}"))
