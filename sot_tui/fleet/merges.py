@@ -29,11 +29,12 @@ class MergeState(Enum):
     UNDONE = "undone"
 
 
+@json_keys(agent_id="agent")
 class MergeQueueEntry(NamedTuple):
     """One entry of the merge queue. Its names and text are untrusted."""
 
     id: str
-    agent: str
+    agent_id: str
     """The agent's id. The agent may be gone, so `name` is kept too."""
     name: str
     branch: str
@@ -98,9 +99,9 @@ def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:
 
 
 def find_last_merge(merges: Mapping[str, MergeQueueEntry], agent: str) -> MergeQueueEntry | None:
-    return next((merge for merge in reversed([*merges.values()]) if merge.agent == agent), None)
+    return next((merge for merge in reversed([*merges.values()]) if merge.agent_id == agent), None)
 
 
 def find_unresolved_merge(merges: Mapping[str, MergeQueueEntry], agent: str) -> MergeQueueEntry | None:
     """Return an agent's merge if it is waiting, running, or has failed and not been dealt with."""
-    return next((merge for merge in merges.values() if merge.agent == agent and merge.is_unresolved), None)
+    return next((merge for merge in merges.values() if merge.agent_id == agent and merge.is_unresolved), None)

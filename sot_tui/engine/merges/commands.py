@@ -110,7 +110,7 @@ def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
     if len(agents) != 1:
         return True
     (agent,) = agents
-    targets = (merge.target for merge in fleet.merges.values() if merge.agent == agent.id)
+    targets = (merge.target for merge in fleet.merges.values() if merge.agent_id == agent.id)
     has_stayed = any(not target.startswith(worktrees.BRANCH_PREFIX) for target in targets)
     return has_stayed or bool(agent.decision and agent.decision.accepted_version)
 

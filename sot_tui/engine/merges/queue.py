@@ -302,7 +302,7 @@ class MergeQueue:
                 if results[job.id].ok:
                     await self._mark_turn_seen(job)
                 else:  # it may have changed since it was accepted
-                    self._core.get(VersionTracker).note_possible_edits(job.progress.agent)
+                    self._core.get(VersionTracker).note_possible_edits(job.progress.agent_id)
         pending = {job.progress.batch for job in self._jobs.values() if job.progress.is_pending}
         self._environments = {batch: environ for batch, environ in self._environments.items() if batch in pending}
 
@@ -364,7 +364,7 @@ class MergeQueue:
         fix_prompt = result.fix_prompt if state is MergeState.FAILED else ""
         text = CANCELLED if state is MergeState.CANCELLED else self.name_tasks_in(message, job.progress.repository)
         now = self._core.home.clock.now()
-        agent = get_roster(self._core.fleet).find(job.progress.agent)
+        agent = get_roster(self._core.fleet).find(job.progress.agent_id)
         progress = job.progress._replace(
             state=state,
             turn=mark_present(self._core.fleet, agent, now) if agent else None,
@@ -392,7 +392,7 @@ class MergeQueue:
         """After a merge, mark the agent's last turn as seen by the user, unless it ended after the merge was queued."""
         fleet = self._core.fleet
         now = self._core.home.clock.now()
-        agent = get_roster(fleet).find(job.progress.agent)
+        agent = get_roster(fleet).find(job.progress.agent_id)
         if agent is None or not agent.has_unseen_result(now):
             return
         if (agent.status(now).since or 0.0) <= job.queued_at:

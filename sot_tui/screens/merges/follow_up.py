@@ -67,7 +67,7 @@ def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> li
     """
 
     def can_be_prompted(merge: MergeQueueEntry) -> bool:
-        line = machine.find_agent_list_entry(merge.agent)
+        line = machine.find_agent_list_entry(merge.agent_id)
         return line is not None and line.agent.accepts_prompts
 
     staying = [
@@ -88,8 +88,8 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
         return CommandOutcome.failure(fault)
     # An older engine does not report `is_conflict` and cannot send tasks back, so only this one gets its prompt.
     if not staying or outputs[failed].is_conflict is None:
-        return await send_fix_prompt(machine, failed.agent, outputs[failed].fix_prompt, failed.id)
-    lines = ((machine.find_agent_list_entry(merge.agent), merge) for merge in staying)
+        return await send_fix_prompt(machine, failed.agent_id, outputs[failed].fix_prompt, failed.id)
+    lines = ((machine.find_agent_list_entry(merge.agent_id), merge) for merge in staying)
     reasons = (f"{line.caption if line else merge.name}: {omit_own_title(merge)}" for line, merge in lines)
     facts = (
         *((str(number), reason) for number, reason in enumerate(reasons, 1)),
@@ -100,7 +100,7 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
         dialog = ConfirmDialog(machine, question, facts, "Send back", focus_confirm=True)
         if not await screen.push_screen_and_await_result(dialog):
             return None
-    tasks = (TaskToSendBack(merge.agent, item.fix_prompt, bool(item.is_conflict)) for merge, item in outputs.items())
+    tasks = (TaskToSendBack(merge.agent_id, item.fix_prompt, bool(item.is_conflict)) for merge, item in outputs.items())
     return await machine.client.run_command(SendBackTasks(staying[0].id, tuple(tasks)))
 
 

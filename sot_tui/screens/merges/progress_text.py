@@ -142,7 +142,7 @@ def format_merge_queue_status(
 
     `find_line` returns an agent's entry in the list, which tells what has become of a task that did not land.
     """
-    merges = [merge for merge in fleet.merges.values() if not _is_dealt_with(merge, find_line(merge.agent))]
+    merges = [merge for merge in fleet.merges.values() if not _is_dealt_with(merge, find_line(merge.agent_id))]
     undoing = [merge for merge in merges if merge.is_being_undone]
     if undoing:
         return CommandOutcome(succeeded=True, message=undoing[0].text)
@@ -160,7 +160,7 @@ def format_merge_queue_status(
             parts.append(f"{failed} not merged")
         parts.append(f"{key_label_for('merge_queue')} shows the queue")
         return CommandOutcome(succeeded=True, message=" · ".join(parts))
-    fixed = [merge for merge in current if is_fixed(merge, find_line(merge.agent))]
+    fixed = [merge for merge in current if is_fixed(merge, find_line(merge.agent_id))]
     counts = format_merge_counts_by_state(current, fixed)
     unpushed = find_unpushed_note(merge for merge in current if now - merge.since < _RESULT_SECS)
     if failed:

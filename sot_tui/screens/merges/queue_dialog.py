@@ -53,18 +53,18 @@ class _MergeQueueEntry(NamedTuple):
     @property
     def title(self) -> str:
         """What the list calls the task, or called it before it was removed."""
-        line = self.machine.find_agent_list_entry(self.merge.agent)
+        line = self.machine.find_agent_list_entry(self.merge.agent_id)
         title = (line.label.title if line else "") or self.merge.title or self.merge.name
         return show.sanitize(f"{title}@{self.machine.machine}" if self.machine.machine else title)
 
     def find_folder_in_request(self) -> str:
         """Return the task's folder if its work is in a combined pull request, and otherwise ""."""
-        line = self.machine.find_agent_list_entry(self.merge.agent)
+        line = self.machine.find_agent_list_entry(self.merge.agent_id)
         return line.agent.work_folder if line and line.agent.pull_request.part else ""
 
     @property
     def is_fixed(self) -> bool:
-        return progress_text.is_fixed(self.merge, self.machine.find_agent_list_entry(self.merge.agent))
+        return progress_text.is_fixed(self.merge, self.machine.find_agent_list_entry(self.merge.agent_id))
 
     @property
     def merge_status_text(self) -> str:
@@ -190,7 +190,7 @@ class MergeQueueDialog(Dialog[None]):
 
     def _has_landed_cleanly(self) -> bool:
         """Return whether there is nothing to read about the watched landing. A pull request has its address to show."""
-        latest = {machine.prefix_key_with_machine(merge.agent): merge for machine, merge in self._merges.values()}
+        latest = {machine.prefix_key_with_machine(merge.agent_id): merge for machine, merge in self._merges.values()}
         batches = {latest[agent].batch for agent in self._watched if agent in latest}
         merges = [merge for _, merge in self._merges.values() if merge.batch in batches]
         return bool(merges) and all(merge.state is MergeState.MERGED and not merge.is_for_request for merge in merges)
@@ -304,8 +304,8 @@ class MergeQueueDialog(Dialog[None]):
         if name == "reply":
             has_prompt = merge.state is MergeState.FAILED and merge.has_fix_prompt
             has_prompt |= bool(follow_up.list_tasks_to_send_back(*item))
-            return follow_up.explain_why_fix_cannot_be_requested(item.machine, merge.agent, has_prompt=has_prompt)
-        is_listed = item.machine.find_agent_list_entry(merge.agent) is not None
+            return follow_up.explain_why_fix_cannot_be_requested(item.machine, merge.agent_id, has_prompt=has_prompt)
+        is_listed = item.machine.find_agent_list_entry(merge.agent_id) is not None
         # For each action: whether it is possible, and what to say if it is not.
         is_possible, reason = {
             "end": (merge.is_pending, "That merge has finished"),
@@ -370,7 +370,7 @@ class MergeQueueDialog(Dialog[None]):
     def action_merge(self) -> None:
         item = self._selected_merge
         if item:
-            self.app.push_screen(MergeDialog(item.machine, item.merge.agent))
+            self.app.push_screen(MergeDialog(item.machine, item.merge.agent_id))
 
     @work(group="undo", exclusive=True, exit_on_error=False)
     async def action_undo(self) -> None:
