@@ -354,10 +354,10 @@ async def open_dashboard(
             prepare(sample_data)
         async with SampleDataEngine(sample_data) as engine:
             async with asyncio.timeout(DEADLINE_SECS):  # load everything before the first frame, so no line moves
-                while (
+                while (  # noqa: ASYNC110
                     USER_ADDRESS not in engine.fleet.registry_entries
                     or engine.fleet.mail.keys() != engine.fleet.registry_entries.keys()
-                ):  # noqa: ASYNC110
+                ):
                     await asyncio.sleep(0.02)
             app = SotApp(engine, theme="sot-dark")
             app.animation_level = "none"

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import RowSnapshot
 
 ENDED_BY_USER = "ended at the dashboard"
-"""Part of `RowSnapshot.end_reason`. Released terminals store it as the only record of who ended them, so it is fixed."""
+"""Part of `RowSnapshot.end_reason`. It is fixed, as a released terminal has no other record of who ended it."""
 LOADING = "it is still loading its conversation"
 LOAD_SECS = 300.0
 """After this long, its log is taken to be out of our sight."""

@@ -178,7 +178,7 @@ class WorkCheck(NamedTuple):
     has_base_moved: bool = False
     """The result is from before its base moved. The work's own landing checks it on the new base."""
     is_kept: bool = False
-    """Mail has started `turn_stamp`, and that changed no file. The rest is about the turn that ended at `turn_ended_at`."""
+    """Mail has started the turn at `turn_stamp`, which changed no file. The rest is about that at `turn_ended_at`."""
     step: CheckStep = CheckStep.CHECK
     """Filled in for `Fleet.checks`. A stored record always has the default."""
     turn_number: int | None = None

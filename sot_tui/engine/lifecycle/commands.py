@@ -53,7 +53,10 @@ def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: De
     now = context.home.clock.now()
     turn = mark_present(fleet, agent, now)
     events = [merge.since for merge in fleet.merges.values() if merge.agent_id == agent.id]
-    events += [event.updated_at for event in (agent.check, agent.pull_request.returned) if event]
+    if agent.check:
+        events.append(agent.check.updated_at)
+    if agent.pull_request.returned:
+        events.append(agent.pull_request.returned.at)
     at = max(now, turn.stamp)  # earlier releases go by this time, and the clock may have been set back
     return decision._replace(decided_at=at, read_at=at, turn=turn, read_turn=turn, known_events=tuple(events))
 
