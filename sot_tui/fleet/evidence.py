@@ -89,13 +89,13 @@ class AgentStateInputs(NamedTuple):
     """How the row's run ended; empty while it runs."""
     running: str | None = None
     """The row's foreground program, if that is no agent: its name, or "" for a shell at its prompt."""
-    since: float = 0.0
-    """When the run ended, or when the `running` program started; 0 if unknown."""
+    since: float | None = None
+    """When the run ended, or when the `running` program started; None if unknown."""
     in_row: bool = False
     """Whether the agent runs in one of sot-tui's terminals."""
     usage: SessionUsage = NO_USAGE
-    interrupted: float = 0.0
-    """The time of a turn that the end of the run cut off, or that sot-tui stopped; 0 if there is none."""
+    interrupted: float | None = None
+    """The time of a turn that the end of the run cut off, or that sot-tui stopped; None if there is none."""
     session: Session = NO_SESSION
     """Provides the transcript's text, and whether the user has seen the last answer."""
     is_user: bool = False
@@ -108,8 +108,8 @@ class AgentStateInputs(NamedTuple):
     """How old a registry entry that says "working" may be before it is doubted."""
     agent_phase: str = ""
     """The row's phase, if it was started as an agent."""
-    started: float = 0.0
-    """When the row's program was last started; 0 if unknown."""
+    started: float | None = None
+    """When the row's program was last started; None if unknown."""
     stop_reason: str = ""
     """Why sot-tui stopped the agent's turn; empty if it did not."""
 
@@ -248,7 +248,7 @@ def derive_task_state(task: PlannedTask, moment: Moment) -> DerivedAgentState:
     # The summary shows the start time with a date until it is less than a day away, so the text changes then.
     moment.note_deadline(task.when.at - DAY_SECS + 1)
     state = State.ERROR if task.held_since else State.WAITING
-    return DerivedAgentState(state, task.describe_wait(moment.now), FILE, task.held_since or None)
+    return DerivedAgentState(state, task.describe_wait(moment.now), FILE, task.held_since)
 
 
 def derive_lasting_state(evidence: AgentStateInputs) -> DerivedAgentState:
@@ -262,7 +262,7 @@ def _is_starting(evidence: AgentStateInputs, moment: Moment) -> bool:
         return evidence.agent_phase == "starting"
     if evidence.report.kind == SETTING_UP:
         return True
-    if evidence.in_row and moment.is_between(evidence.started, evidence.started + START_SECS):
+    if evidence.in_row and evidence.started and moment.is_between(evidence.started, evidence.started + START_SECS):
         return True
     return is_newly_registered(evidence.entry, moment)
 
@@ -374,7 +374,7 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
     report = evidence.best_status_report
     if evidence.ended:
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
-        return DerivedAgentState(State.ENDED, evidence.stop_reason or summary, PROCESS, evidence.since or None)
+        return DerivedAgentState(State.ENDED, evidence.stop_reason or summary, PROCESS, evidence.since)
     if report.is_blocked or evidence.screen.is_blocked:
         return _derive_blocked_state(report, evidence.screen, entry)
     if report.state == IDLE and evidence.session_report.state == ERROR and not _tells_outcome(report):
@@ -572,7 +572,7 @@ def _derive_state_if_none_reported(evidence: AgentStateInputs) -> DerivedAgentSt
     if evidence.running is None:
         return DerivedAgentState(State.SILENT, NO_STATUS, NONE, parse_timestamp(evidence.entry.joined))
     summary = f"running {evidence.running}" if evidence.running else "at its prompt"
-    return DerivedAgentState(State.SHELL, summary, PROCESS, evidence.since or None)
+    return DerivedAgentState(State.SHELL, summary, PROCESS, evidence.since)
 
 
 def _describe_background_tasks(parts: list[BackgroundTask] | tuple[BackgroundTask, ...]) -> str:

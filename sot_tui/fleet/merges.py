@@ -6,7 +6,7 @@ from enum import Enum
 
 from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (the decoder reads annotations)
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
-from sot_tui.base.json_values import json_keys
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -76,6 +76,7 @@ class MergeQueueEntry(NamedTuple):
 
 
 @json_keys(started_at="started")
+@none_as_zero("started_at")
 class MergedTask(NamedTuple):
     """A checked agent that was removed after its work was merged. Its text is untrusted."""
 
@@ -83,8 +84,8 @@ class MergedTask(NamedTuple):
     kind: str
     folder: str
     check: WorkCheck
-    started_at: float
-    """When its terminal started; 0 if it had none."""
+    started_at: float | None
+    """When its terminal started; None if it had none."""
     commit: str = ""
     """The commit that the merge moved its target to."""
     title: str = ""

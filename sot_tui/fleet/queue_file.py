@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value, json_keys
+from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.values import Continuation, PromptQueue, QueuedPrompt
@@ -25,6 +25,7 @@ _FILE_BYTES = 1 << 26
 _PAUSED_FOR_OLDER_RELEASES = "a newer sot-tui queued prompts for later; resuming sends them now"
 
 
+@none_as_zero("attempted_at")
 class StoredPrompt(NamedTuple):
     """One queued prompt as stored on disk, with the state of its delivery."""
 
@@ -46,7 +47,7 @@ class StoredPrompt(NamedTuple):
     """The user wants the prompt sent although the agent is at a usage limit."""
     attach: bool = False
     """The user wrote the prompt, and it has attachments or mentions files."""
-    attempted_at: float = 0.0
+    attempted_at: float | None = None
     """When `attempt` began. In the agent's log, only its time tells a prompt from an earlier one with the same text."""
 
 

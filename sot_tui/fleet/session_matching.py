@@ -106,7 +106,7 @@ def _could_session_run_in_terminal(
     """
     report = session.report
     if describe_how_program_ended(row):
-        return session.id == conversation and report.since <= row.since + _SKEW_SECS
+        return session.id == conversation and report.since <= (row.since or 0.0) + _SKEW_SECS
     if session.id == conversation:
         return True
     if not row.report.state or session.agent not in {agent_kind_in_terminal(row), row.foreground_agent}:

@@ -13,7 +13,7 @@ from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.decisions import Decision  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
-from sot_tui.base.json_values import json_keys
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import StartedTask  # noqa: TC001  (as above)
@@ -130,6 +130,7 @@ class Agent(NamedTuple):
     task_first_line="task",
     screen_report="screen",
 )
+@none_as_zero("since", "interrupted_at", "started_at")
 class RowSnapshot(NamedTuple):
     """A snapshot of one row (a terminal managed by the local daemon), for display."""
 
@@ -149,8 +150,8 @@ class RowSnapshot(NamedTuple):
     """Why the last start failed."""
     has_crashed: bool = False
     """The run failed without having been asked to stop."""
-    since: float = 0.0
-    """When the run ended, or when the `foreground_program` program started; 0 if unknown."""
+    since: float | None = None
+    """When the run ended, or when the `foreground_program` program started; None if unknown."""
     foreground_program: str | None = None
     """The foreground program's name if it is not an agent; empty for a shell at its prompt."""
     report: StatusReport = NO_REPORT
@@ -168,16 +169,16 @@ class RowSnapshot(NamedTuple):
     """The row was started as an agent, not as a shell or command."""
     foreground_agent: str = ""
     """The key of the foreground agent, even if the user started it from a shell; empty if there is none."""
-    interrupted_at: float = 0.0
-    """The start time of a turn that was interrupted when the run ended; 0 if there is none."""
-    started_at: float = 0.0
-    """When the program in the terminal was last started; 0 if unknown."""
+    interrupted_at: float | None = None
+    """The start time of a turn that was interrupted when the run ended; None if there is none."""
+    started_at: float | None = None
+    """When the program in the terminal was last started; None if unknown."""
     task_first_line: str = ""
     """The first line of the task that it was started with."""
     title: str = ""
     """The user's own title for that task, if it came from a list."""
     stop_reason: str = ""
-    """Why we stopped the agent's turn, at the time `interrupted_at`; empty if we did not."""
+    """Why we stopped the agent's turn, at `interrupted_at`; empty if we did not."""
     last_session: Session | None = None
     """The agent's session as it was, if we stopped the agent because its task is finished."""
     is_unchecked: bool = False
@@ -191,6 +192,14 @@ class RowSnapshot(NamedTuple):
     """As in `Session`, but read from the screen of an agent that is defined by a file."""
     was_prompted: bool = False
     """Such an agent was seen in a turn that mail did not begin, so no earlier ending counts."""
+
+    @property
+    def run_stamp(self) -> float:
+        """Tells this run of the program from the others. Runs whose start is unknown share one stamp."""
+        return self.started_at or 0.0
+
+    def was_started_after(self, moment: float) -> bool:
+        return self.started_at is not None and self.started_at > moment
 
 
 class Continuation(NamedTuple):
@@ -490,11 +499,19 @@ class EngineRole(Enum):
     """Only reads, and never takes over."""
 
 
+@none_as_zero("since", "until")
 class Absence(NamedTuple):
-    """A time in which the user was away. `since` is 0 if none is known, and `until` while it lasts."""
+    """A time in which the user was away. `since` is None if no absence is known, and `until` while it lasts."""
 
-    since: float = 0.0
-    until: float = 0.0
+    since: float | None = None
+    until: float | None = None
+
+    def began_by(self, moment: float | None) -> bool:
+        """Return whether it had begun at that time, which may have been stored in whole seconds."""
+        return self.since is None or (moment is not None and moment >= int(self.since))
+
+    def ended_before(self, moment: float | None) -> bool:
+        return self.until is not None and moment is not None and self.until < moment
 
 
 @json_keys(

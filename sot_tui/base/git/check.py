@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from sot_tui.base.git.turn_mark import TurnMark
-from sot_tui.base.json_values import json_keys
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import NamedTuple
 
 MAX_TRIES = 10
@@ -100,10 +100,11 @@ class PassEvidence(NamedTuple):
 
 
 @json_keys(began_at="began", has_question="asks")
+@none_as_zero("began_at")
 class TurnEnd(NamedTuple):
     """How the checked turn ended. All text is untrusted."""
 
-    began_at: float = 0.0
+    began_at: float | None = None
     answer_end: str = ""
     has_question: bool = False
     hanging_command: str = ""
@@ -136,13 +137,14 @@ class WorkDoubts(NamedTuple):
     turn_stamp="turn",
     turn_ended_at="finished_at",
 )
+@none_as_zero("updated_at", "turn_ended_at")
 class WorkCheck(NamedTuple):
     """The check of one agent's work. All text is untrusted."""
 
     state: CheckState = CheckState.AFTER_TURN
     summary: str = ""
     """One line: what failed, or why the check did not run."""
-    updated_at: float = 0.0
+    updated_at: float | None = None
     turn_stamp: float = 0.0
     """The stamp of the turn whose work was checked; 0 if unknown."""
     branch: str = ""
@@ -160,7 +162,7 @@ class WorkCheck(NamedTuple):
     """The failure is on its way to the agent."""
     has_tries_left: bool = False
     """The tries have not yet ended with a pass, with their last failure or by the user's wish."""
-    turn_ended_at: float = 0.0
+    turn_ended_at: float | None = None
     """When the turn ended. It stays if the same turn is checked again."""
     merge_order: float = 0.0
     """Like `turn_ended_at`, but later than that of the work that it is stacked on."""
@@ -191,7 +193,12 @@ class WorkCheck(NamedTuple):
 
     @property
     def answer_mark(self) -> TurnMark:
-        return TurnMark(self.answer_turn_number or 0, self.turn_ended_at)
+        return TurnMark(self.answer_turn_number or 0, self.turn_ended_at or 0.0)
+
+    @property
+    def result_stamp(self) -> float:
+        """Tells this result from the same agent's earlier ones."""
+        return self.updated_at or 0.0
 
     @property
     def summary_with_senders(self) -> str:

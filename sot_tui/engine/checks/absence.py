@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.features import add_service
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS, has_tasks
@@ -66,7 +66,7 @@ class AbsenceTracker:
                 if (self._left_at, self._last) != saved and (has_tasks(fleet) or saved[0]):
                     saved = self._left_at, self._last
                     with suppress(OSError):  # after a restart, the summary then starts later
-                        fields = {"left_at": self._left_at, **self._last._asdict()}
+                        fields = {"left_at": self._left_at, **encode_value(self._last)}
                         await core.run_in_thread("storage", partial(self._file.write, fields))
                 mark_healthy()
                 await self._changed.wait()
@@ -82,8 +82,9 @@ class AbsenceTracker:
         elif left_at:
             # Reopening the dashboard must not replace the night with a minute in which nothing happened.
             finished = (record.check.turn_ended_at for record in self._core.get(CheckStore).records.values())
-            if now - left_at >= LONG_ABSENCE_SECS or max(finished, default=0.0) >= int(left_at):
-                self._last = Absence(left_at, now)
+            absence = Absence(left_at, now)
+            if now - left_at >= LONG_ABSENCE_SECS or any(map(absence.began_by, finished)):
+                self._last = absence
             self._left_at = 0.0
 
 

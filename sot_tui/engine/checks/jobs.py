@@ -205,6 +205,7 @@ class CheckJobs:
             self._set_progress(agent.id, report["step"], tuple(output))
 
         record = self._store.records[agent.id]
+        period = (record.check.turn_end.began_at or 0.0, record.check.turn_ended_at or 0.0)  # as workers take it
         task = {
             "folder": record.folder,
             "earlier": record.details,
@@ -212,9 +213,7 @@ class CheckJobs:
             "reuse_pass": reuse_pass,
             "keep_result": record.is_base_unread,
             "find_untested": record.finds_untested,
-            "task_period": (record.check.turn_end.began_at, record.check.turn_ended_at)
-            if record.is_requested
-            else None,
+            "task_period": period if record.is_requested else None,
         }
         self._set_progress(agent.id, "Starting", ())
         try:

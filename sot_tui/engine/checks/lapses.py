@@ -44,7 +44,7 @@ class LapseDetector:
         results = []
         interval = FILES_SECS * max(1.0, len(records) / MAX_LOOKS)
         for record in records:
-            stamp = (record.check.updated_at, [fingerprint_file(path) for path in record.details.inputs.watched])
+            stamp = (record.check.result_stamp, [fingerprint_file(path) for path in record.details.inputs.watched])
             last_stamp, looked_at = earlier.get(record.agent, (None, now))
             is_due = stamp != last_stamp or now - looked_at >= interval or record.folder in stirred
             self._looks[record.agent] = (stamp, now if is_due else looked_at)

@@ -48,7 +48,7 @@ class MergedTaskTracker:
                 agent.kind,
                 agent.work_folder,
                 agent.check,
-                agent.row.started_at if agent.row else 0.0,
+                agent.row.started_at if agent.row else None,
                 title=agent.row.title if agent.row else "",
                 conversation=agent.session.id if agent.session and agent.row else "",
                 account=agent.session.account if agent.session else "",

@@ -52,12 +52,13 @@ class CheckPushes:
             task = decide_agent_phase(fleet, agent, now)
             if task.is_under_way:
                 continue
-            key = f"{FINISHED}:check:{agent.id}:{check.turn_ended_at:.3f}"
-            is_in_summary = fleet.is_away and check.turn_ended_at >= int(fleet.absence.since)
+            key = f"{FINISHED}:check:{agent.id}:{check.answer_mark.stamp:.3f}"
+            is_in_summary = fleet.is_away and fleet.absence.began_by(check.turn_ended_at)
             if is_in_summary:
                 state = _mark_as_pushed(state, [key])
             elif (
                 key not in state.needs
+                and check.turn_ended_at is not None
                 and now - check.turn_ended_at < LONGEST_WAIT_SECS
                 and get_reason_agent_needs_user(fleet, agent, now)
             ):

@@ -344,7 +344,7 @@ class CheckService:
         if not end.hanging_command or agent.id in self._being_stopped or not agent.evidence.best_status_report.state:
             return False
         row = agent.row
-        if row and (agent.is_resting or row.phase != "ready" or get_turn(agent, now).run_started_at != row.started_at):
+        if row and (agent.is_resting or row.phase != "ready" or get_turn(agent, now).run_started_at != row.run_stamp):
             return False
         return not read_turn_end(agent, end).hanging_command
 

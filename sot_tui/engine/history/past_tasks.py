@@ -59,9 +59,9 @@ def list_past_tasks(home: CommHome, environ: Mapping[str, str], fleet: Fleet, si
     return tuple(tasks.values())
 
 
-def _allow_for_decision(fleet: Fleet, task_id: str, finished_at: float) -> float:
+def _allow_for_decision(fleet: Fleet, task_id: str, finished_at: float | None) -> float:
     decision = fleet.decisions.get(task_id)
-    return max(finished_at, decision.decided_at) if decision else finished_at
+    return max(finished_at or 0.0, decision.decided_at if decision else 0.0)
 
 
 def _find_outcome(earlier: EarlierTasks, stored: StoredTask, *, is_known_merged: bool) -> str:
@@ -84,7 +84,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
         if entry.task_status is None or agent.planned_task or entry.folder in folders or not is_in_worktree:
             continue
         folders.add(entry.folder)
-        finished_at = agent.check.turn_ended_at if agent.check else 0.0
+        finished_at = agent.check.turn_ended_at if agent.check else None
         outcome = _OUTCOME_OF_PHASE.get(entry.task_status.phase, STILL_OPEN)
         if entry.task_status.phase is Phase.ACCEPTED and entry.check and entry.check.state is CheckState.NO_CHANGES:
             outcome = NO_CHANGE
@@ -93,7 +93,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
             project=entry.project.folder,
             folder=entry.folder,
             outcome=outcome,
-            began_at=agent.task.planned_at if agent.task else 0.0,
+            began_at=(agent.task.planned_at or 0.0) if agent.task else 0.0,
             changed_at=_allow_for_decision(fleet, agent.task_id, finished_at or entry.task_status.since or now),
             agent=agent.id,
             cost=read_cost(agent),
@@ -109,7 +109,7 @@ def _describe_merged_tasks(fleet: Fleet) -> dict[str, PastTask]:
             project=task.check.repository.removesuffix("/.git"),
             folder=task.folder,
             outcome=LANDED,
-            began_at=task.started_at,
+            began_at=task.started_at or 0.0,
             changed_at=_allow_for_decision(fleet, task.task_id, task.check.turn_ended_at),
             cost=task.check.cost,
         )

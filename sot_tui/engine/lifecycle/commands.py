@@ -54,7 +54,7 @@ def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: De
     turn = mark_present(fleet, agent, now)
     events = [merge.since for merge in fleet.merges.values() if merge.agent_id == agent.id]
     if agent.check:
-        events.append(agent.check.updated_at)
+        events.append(agent.check.result_stamp)
     if agent.pull_request.returned:
         events.append(agent.pull_request.returned.at)
     at = max(now, turn.stamp)  # earlier releases go by this time, and the clock may have been set back

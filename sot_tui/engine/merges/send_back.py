@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 def _wait_for_next_turn(predecessor: AgentView, now: float) -> StartCondition:
     check = get_current_check(predecessor, now)
-    last_answer = check.turn_ended_at if check else get_turn(predecessor, now).mark.stamp
-    return StartCondition(NEXT_TURN, last_answer, predecessor.id)
+    last_answer = check.answer_mark if check else get_turn(predecessor, now).mark
+    return StartCondition(NEXT_TURN, last_answer.stamp, predecessor.id)
 
 
 @command_handler(SendBackTasks, log=EventTopic.MERGE)

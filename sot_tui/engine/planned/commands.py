@@ -210,7 +210,7 @@ async def _change_task(context: CommandContext, command: ChangeTask) -> CommandO
             task = task._replace(when=await context.get(ConditionJudge).resolve(command.when, task.folder, plan))
         if not command.step:
             stored = stored._replace(stage=WAITING)
-            task = task._replace(note="", is_held=False, held_since=0.0)
+            task = task._replace(note="", is_held=False, held_since=None)
         # Tasks that need the user are listed elsewhere, so a move passes over them.
         order = [other for other in store.tasks.values() if other.task.id == task.id or _is_in_line(other)]
         positions = [other.task.position for other in order]

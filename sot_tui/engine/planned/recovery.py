@@ -74,7 +74,7 @@ class TaskRecovery:
             await self._store.save(removed=[task_id])
             return
         if agent.session and agent.session.transcript and agent.session.title:
-            self._runs_with_conversation[task_id] = agent.row.started_at
+            self._runs_with_conversation[task_id] = agent.row.run_stamp
         status = decide_agent_phase(self._core.fleet, agent, now)
         has_result = status.is_finished and not status.is_being_checked
         if has_result or ENDED_BY_USER in agent.row.end_reason or queues.has_user_removed_continue(agent):
@@ -146,7 +146,7 @@ class TaskRecovery:
 
         What was seen earlier in this run counts, since a killed agent loses its session before its terminal has ended.
         """
-        has_begun = agent.row is not None and self._runs_with_conversation.get(stored.task.id) == agent.row.started_at
+        has_begun = agent.row is not None and self._runs_with_conversation.get(stored.task.id) == agent.row.run_stamp
         if has_begun or not has_readable_conversation(agent):
             return CONTINUE_PROMPT
         return await build_first_prompt(self._core, stored.task, self._get_environment(stored))

@@ -100,7 +100,7 @@ class FinishedAgentStopper:
         agent = self._find_unentered_agent(row)
         if not (agent and agent.row and (_is_running(agent) or agent.end_reason)):
             return None
-        if not self._is_to_be_stopped(agent) and self._cleared.get(row) == agent.row.started_at:
+        if not self._is_to_be_stopped(agent) and self._cleared.get(row) == agent.row.run_stamp:
             return None
         status = decide_agent_phase(self._core.fleet, agent, self._clock.now())
         return agent if status.is_finished and not status.is_being_checked else None
@@ -108,7 +108,7 @@ class FinishedAgentStopper:
     def _is_to_be_stopped(self, agent: AgentView) -> bool:
         """Return whether a finished agent still runs from its turn. One that was resumed since is there to be read."""
         turn = get_turn(agent, self._clock.now())
-        return agent.row is not None and _is_running(agent) and turn.run_started_at == agent.row.started_at
+        return agent.row is not None and _is_running(agent) and turn.run_started_at == agent.row.run_stamp
 
     async def _has_command_just_ended(self, row: str) -> bool:
         """Look once more at a hanging command, since one that we stop counts as cut off."""
@@ -145,7 +145,7 @@ class FinishedAgentStopper:
             return
         ended = await self._end_detached_commands(agent)
         if not self._is_to_be_stopped(agent):
-            self._cleared[row] = agent.row.started_at
+            self._cleared[row] = agent.row.run_stamp
         elif await self._can_resume(agent):
             ended = await self._stop_agent(agent, ended)
         if ended:

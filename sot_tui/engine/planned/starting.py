@@ -87,8 +87,8 @@ class TaskStart:
             await self._fail(f"could not start: {describe_error(error)}")
         else:
             terminal = self._rows.find_terminal(row)
-            started = terminal.started_at if terminal and not self._was_begun else 0.0
-            await self._save(self._stored._replace(stage=RUNNING, row=row, run_started_at=started))
+            started_at = terminal.started_at if terminal and not self._was_begun else None
+            await self._save(self._stored._replace(stage=RUNNING, row=row, run_started_at=started_at or None))
             self._log("started as planned", good=True)
 
     async def _wait_for_program(self, error: _ProgramNotFound) -> None:

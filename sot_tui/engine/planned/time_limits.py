@@ -134,7 +134,8 @@ class TimeLimits:
         screen = await self._terminals.require_rows().screens.read_screen(row)
         if not (isinstance(screen, TerminalSnapshot) and self._find_stopped_agent(row)):
             return False
-        if screen.person_s is not None and self._clock.now() - screen.person_s > agent.evidence.interrupted:
+        stopped_at = agent.evidence.interrupted or 0.0
+        if screen.person_s is not None and self._clock.now() - screen.person_s > stopped_at:
             self._terminals.forget_interrupted_turn(row)
             return False
         return report.state == WORKING or bool(report.parts)

@@ -129,7 +129,7 @@ class CutOffDeliveries:
             return True
         # A new conversation has no log, but neither has an agent that keeps none. Only the same process's own report
         # tells them apart: it is unchanged, or is the `idle` with which the agent finished starting.
-        if agent.row.report.source != REPORT or agent.row.started_at >= began:
+        if agent.row.report.source != REPORT or (agent.row.started_at or 0.0) >= began:
             return False
         if agent.row.report.since < began:
             return True
@@ -141,7 +141,7 @@ def _get_attempt_time(prompt: StoredPrompt) -> float:
     """Return when the delivery began, or 0. Up to 0.4.0, only a typed prompt had a time, as part of `attempt`."""
     if typed := re.fullmatch(rf"{BY_KEYS}:(\d+\.\d+)", prompt.attempt):
         return float(typed[1])
-    return prompt.attempted_at
+    return prompt.attempted_at or 0.0
 
 
 def _is_logged_as(prompt: StoredPrompt, logged: str) -> bool:

@@ -149,7 +149,8 @@ class PromptRouter:
         # An idle agent without a session may never show one, as in a sandbox, so the wait is shorter. It stays long if
         # the agent is older than this engine, because its plugin has to reconnect.
         if channel == PLUGIN and session is None and report.source == REPORT and report.state == IDLE:
-            may_reconnect = started < self._began and is_within(now, self._began, CONNECT_SECS)
+            is_older = started is None or started < self._began
+            may_reconnect = is_older and is_within(now, self._began, CONNECT_SECS)
             is_expected = may_reconnect or is_within(now, report.since, SESSION_SECS)
         is_recent = any(is_within(now, moment, CONNECT_SECS) for moment in (self._began, started, report.since))
         if is_expected and not in_container and is_recent:

@@ -153,7 +153,7 @@ class PromptQueueWorker:
             return True
         if session and session.transcript:
             return has_gone_on(agent, prompt.continuation.stopped_turn, prompt.queued_at, self._clock.now())
-        is_restarting = agent.row is not None and agent.row.started_at > prompt.queued_at and status.is_starting
+        is_restarting = agent.row is not None and agent.row.was_started_after(prompt.queued_at) and status.is_starting
         if is_restarting or status.state not in {State.WORKING, State.DONE} or (status.since or 0) <= prompt.queued_at:
             return False
         # Without a log this is a guess: Claude Code also reports work while it opens a limit's dialog.
@@ -337,7 +337,7 @@ class PromptQueueWorker:
                 return _resume_after_delivery(queue._replace(prompts=rest), prompt, self.readiness.turn)
             if handed_back:
                 return queue._replace(prompts=rest)
-            queue = queue._replace(prompts=(prompt._replace(attempt="", attempted_at=0.0), *rest))
+            queue = queue._replace(prompts=(prompt._replace(attempt="", attempted_at=None), *rest))
             return queue if status is DeliveryStatus.NOT_NOW else _hold_after_failed_delivery(queue, delivery)
 
         if status is not DeliveryStatus.NOT_NOW:

@@ -121,10 +121,10 @@ class TerminalStateTracker:
             self.turns.forget_all_terminals_except({row.id for row in rows})
         return tuple(
             self._build_terminal_state(row)._replace(
-                interrupted_at=self.turns.get_interrupted_turn_start(row),
+                interrupted_at=self.turns.get_interrupted_turn_start(row) or None,
                 stop_reason=self.turns.get_stop_reason(row.id),
                 last_session=row.last_session,
-                started_at=row.started_at,
+                started_at=row.started_at or None,
                 task_first_line=row.task,
                 title=row.title,
                 is_unchecked=row.phase is TerminalPhase.STOPPED and not self._rows.has_finished_startup_checks,
@@ -147,7 +147,7 @@ class TerminalStateTracker:
             end_reason=row.ended,
             start_error=row.activation_error,
             has_crashed=row.crashed,
-            since=row.ended_at,
+            since=row.ended_at or None,
             folder=row.folder,
             takes_task=abilities.takes_task(definition),
             is_woken=abilities.is_woken_by_typing(definition),
@@ -170,7 +170,7 @@ class TerminalStateTracker:
             self.turns.record_turn_start_or_end(row, run.report if run.report.state else run.screen)
         runs = "" if run.definition is ANY_AGENT or run.running is not None else run.definition.key
         return state._replace(
-            since=run.since,
+            since=run.since or None,
             foreground_program=run.running,
             report=report,
             screen_report=run.screen,

@@ -99,26 +99,25 @@ def find_result(fleet: Fleet, agent: AgentView, now: float) -> TaskResult | None
     The task's phase is the best source, then the check of its last turn, and last the agent's bare state.
     """
     if planned := agent.planned_task:
-        return TaskResult(agent, TaskOutcome.NOT_STARTED, planned.held_since, planned.describe_wait(now))
+        return TaskResult(agent, TaskOutcome.NOT_STARTED, planned.held_since or 0.0, planned.describe_wait(now))
     task = get_task_status(fleet, agent, now)
     check = get_current_check(agent, now)
     status = agent.status(now)
     outcome = _name_outcome(task) if task else None
     if check:
         outcome = outcome or _BY_CHECK.get(check.state, TaskOutcome.UNCHECKED)
-        return TaskResult(agent, outcome, check.turn_ended_at, explain_check(check, task))
+        return TaskResult(agent, outcome, check.turn_ended_at or 0.0, explain_check(check, task))
     if task and outcome and agent.is_local:
-        return TaskResult(agent, outcome, status.since or task.since, task.detail or status.summary)
+        return TaskResult(agent, outcome, status.since or task.since or 0.0, task.detail or status.summary)
     row = agent.row
     # What is left is no task, or one that was started by hand and has no checked result.
     if status.state is State.ENDED and row and (agent.check or row.has_crashed or row.interrupted_at):
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, status.summary)
     if agent.stuck_queue:
         return TaskResult(agent, TaskOutcome.STOPPED, status.since or 0.0, agent.stuck_queue.pause_reason)
-    if (
-        agent.check and row and row.task_first_line and status.state not in _BY_STATE
-    ):  # its turn was stopped, or never came
-        return TaskResult(agent, TaskOutcome.STOPPED, status.since or row.started_at, status.summary)
+    if agent.check and row and row.task_first_line and status.state not in _BY_STATE:
+        # Its turn was stopped, or never came.
+        return TaskResult(agent, TaskOutcome.STOPPED, status.since or row.started_at or 0.0, status.summary)
     if status.state not in _BY_STATE or not agent.is_local:
         return None
     return TaskResult(agent, _BY_STATE[status.state], status.since or 0.0, status.summary)
@@ -140,28 +139,30 @@ def list_results(fleet: Fleet, absence: Absence, now: float) -> list[TaskResult]
     """Return the results of an absence. There are none unless a task was planned or its work was to be checked."""
     if not absence.since or not has_tasks(fleet):
         return []
-    until = absence.until or float("inf")
     results = []
     for agent in get_roster(fleet).listed:
         if result := find_result(fleet, agent, now):
             # Work that is still open counts even if its state dates from before the absence.
             is_ongoing = result.outcome in {TaskOutcome.WORKING, TaskOutcome.NOT_STARTED}
             is_ongoing |= result.outcome is TaskOutcome.ASKS and bool(agent.check and not agent.check.is_final)
-            at = agent.planned_task.planned_at if agent.planned_task else result.at
+            at: float | None = agent.planned_task.planned_at if agent.planned_task else result.at
             if agent.check and agent.row:
                 at = _allow_late_finish(absence, agent.row.started_at, at)
-            if at <= until and (is_ongoing or at >= int(absence.since)):
+            if not absence.ended_before(at) and (is_ongoing or absence.began_by(at)):
                 results.append(result)
     results += _list_merged_results(fleet, absence)
     agents = (result.agent for result in results)
     return results if any(not agent or agent.check or agent.planned_task for agent in agents) else []
 
 
-def _allow_late_finish(absence: Absence, started: float, finished: float) -> float:
+def _allow_late_finish(absence: Absence, started_at: float | None, finished_at: float | None) -> float | None:
     """Return when a task counts as finished. One that began with an absence may take a little longer than that."""
-    until = absence.until or float("inf")
-    is_its_task = absence.since - _MARGIN_SECS <= started <= until
-    return min(finished, until) if is_its_task and finished < until + _MARGIN_SECS else finished
+    if absence.since is None or absence.until is None or started_at is None or finished_at is None:
+        return finished_at
+    is_its_task = absence.since - _MARGIN_SECS <= started_at <= absence.until
+    if is_its_task and finished_at < absence.until + _MARGIN_SECS:
+        return min(finished_at, absence.until)
+    return finished_at
 
 
 def was_only_cleaned_up(task: MergedTask) -> bool:
@@ -180,16 +181,16 @@ def list_merged_tasks(fleet: Fleet) -> list[MergedTask]:
 
 def _list_merged_results(fleet: Fleet, absence: Absence) -> list[TaskResult]:
     """List the merged tasks that finished during an absence."""
-    until = absence.until or float("inf")
-    return [
-        TaskResult(None, TaskOutcome.MERGED, task.check.turn_ended_at, "", task)
-        for task in list_merged_tasks(fleet)
-        if int(absence.since) <= _allow_late_finish(absence, task.started_at, task.check.turn_ended_at) <= until
-    ]
+    results = []
+    for task in list_merged_tasks(fleet):
+        at = _allow_late_finish(absence, task.started_at, task.check.turn_ended_at)
+        if absence.began_by(at) and not absence.ended_before(at):
+            results.append(TaskResult(None, TaskOutcome.MERGED, task.check.turn_ended_at or 0.0, "", task))
+    return results
 
 
 def format_absence(absence: Absence, now: float) -> str:
-    since = format_local_time(absence.since, now)
+    since = format_local_time(absence.since or 0.0, now)
     period = f"{since} to {format_local_time(absence.until, now)}" if absence.until else f"since {since}"
     return f"While you were away, {period}"
 
@@ -221,11 +222,11 @@ def add_merge_order(checks: Mapping[str, WorkCheck]) -> dict[str, WorkCheck]:
     """Set each check's `merge_order`: when its turn finished, but after the work that it is stacked on."""
     by_branch = {(check.repository, check.branch): check for check in checks.values() if check.base}
 
-    latest = max((check.turn_ended_at for check in checks.values()), default=0.0)
+    latest = max((check.answer_mark.stamp for check in checks.values()), default=0.0)
 
     def place_alone(check: WorkCheck) -> float:
         # Work that may need another's goes last, so that the halving of a failed landing does not try it without that.
-        return latest + len(checks) if check.doubts.unlanded_senders else check.turn_ended_at
+        return latest + len(checks) if check.doubts.unlanded_senders else check.answer_mark.stamp
 
     def place(check: WorkCheck) -> float:
         stack = [check]

@@ -46,7 +46,7 @@ def _read_end_from_screen(row: RowSnapshot, earlier: TurnEnd) -> TurnEnd:
 def has_only_read_mail_since(end: TurnEnd, agent: AgentView) -> bool:
     """Return whether mail has started an agent's last turn, and no prompt has come since the turn that ended so."""
     session = agent.evidence.session
-    prompts = {session.prompted_at, end.prompted_at or end.began_at} - {0.0}  # 0 if it is too far back in the log
+    prompts = {session.prompted_at, end.prompted_at or end.began_at} - {0.0, None}  # if too far back in the log
     return session.is_mail_turn and len(prompts) <= 1
 
 

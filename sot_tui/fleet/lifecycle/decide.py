@@ -19,7 +19,7 @@ class Finding(NamedTuple):
 
     cause: Cause
     detail: str = ""
-    since: float = 0.0
+    since: float | None = None
 
 
 class Recovery(NamedTuple):

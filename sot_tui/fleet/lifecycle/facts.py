@@ -71,7 +71,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         decided_at=decision.decided_at,
         has_turn_since_decision=not decision.covers(mark),
         has_answer_since_decision=not decision.covers(answer_mark),
-        has_result_since_decision=check is not None and not decision.knows_of(check.updated_at),
+        has_result_since_decision=check is not None and not decision.knows_of(check.result_stamp),
         has_merge_since_decision=merge is not None and not decision.knows_of(merge.since),
         landing=_find_landing(fleet, agent, check, mark),
         obstacle=_find_obstacle(fleet, agent, check, mark.stamp),
@@ -86,7 +86,7 @@ def find_activity(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     """
     status = agent.status(now)
     state = status.reported
-    since = status.since or 0.0
+    since = status.since
     queue = agent.queue
     if state is State.WORKING:  # also while only a sub-agent or a recent background command runs
         return Finding(Cause.TURN, since=since)
@@ -137,7 +137,7 @@ def _find_stop(agent: AgentView, now: float, *, has_finished: bool) -> Finding |
     """
     status = agent.status(now)
     state = status.reported
-    since = status.since or 0.0
+    since = status.since
     row = agent.row
     if row and row.stop_reason and state is not State.BLOCKED:
         return Finding(Cause.TIME_LIMIT, row.stop_reason, row.interrupted_at)

@@ -147,7 +147,7 @@ class ListHolds:
                     status.since or self._now, status.cause is Cause.DIALOG, request.command if request else ""
                 )
                 stops[_identify_cause(agent, status)].append(stop)
-            elif agent.check:
+            elif agent.check and agent.check.turn_ended_at is not None:
                 finished_at = max(finished_at, agent.check.turn_ended_at)
         return _Peers(stops, finished_at, is_at_start_up_screen)
 

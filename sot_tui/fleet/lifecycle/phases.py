@@ -142,8 +142,8 @@ class TaskStatus(NamedTuple):
     step: Step = Step.NONE
     detail: str = ""
     """Untrusted text that adds to the cause, such as the question or the failing test."""
-    since: float = 0.0
-    """When the cause arose; 0 if unknown."""
+    since: float | None = None
+    """When the cause arose; None if unknown."""
     is_being_checked: bool = False
     """The check of its finished turn is due or runs. The phase may be another, as for a question or accepted work."""
     is_users_doing: bool = False

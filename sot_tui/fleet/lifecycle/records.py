@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.base.json_values import json_keys
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -15,6 +15,7 @@ def identify_list(task: PlannedTask) -> str:
 
 
 @json_keys(run_started_at="run_started")
+@none_as_zero("run_started_at", "planned_at")
 class StartedTask(NamedTuple):
     """The planned task that an agent was started for. It is a part of `tui/tasks.json`."""
 
@@ -22,10 +23,10 @@ class StartedTask(NamedTuple):
     list_id: str = ""
     is_looked_after: bool = False
     """The task has had no result yet, so the engine gets it going again after a reboot or a kill."""
-    run_started_at: float = 0.0
+    run_started_at: float | None = None
     """The start time of the agent process that was last given the work."""
     prompt_id: str = ""
     """The ids of the prompts that the engine sends for it begin with this."""
-    planned_at: float = 0.0
+    planned_at: float | None = None
     ended_exchanges: tuple[str, ...] = ()
     """The addresses to which the agent may not write until its next prompt."""

@@ -54,9 +54,9 @@ def decide_start(task: PlannedTask, facts: StartFacts, now: float) -> StartDecis
     """
     condition = facts.condition
     if not condition.is_met:
-        held_since = (task.held_since or now) if condition.needs_user else 0.0
+        held_since = (task.held_since or now) if condition.needs_user else None
         return StartDecision(_hold(task, condition.obstacle)._replace(held_since=held_since))
-    free = task._replace(is_held=False, held_since=0.0)
+    free = task._replace(is_held=False, held_since=None)
     if not task.when.kind:  # the user said "now"
         return StartDecision(free._replace(note=STARTING_NOTE), wants_place=True)
     if facts.hold and facts.hold.ends_by_itself:

@@ -120,7 +120,7 @@ def _can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
     if status.is_under_way and status.cause not in {Cause.WAIT, Cause.ANSWER, Cause.NO_STATUS}:
         return not agent.status(now).is_doubted
     # A pass can start a follower, and the end of a turn can have sent mail.
-    passed_at = agent.check.updated_at if agent.check and status.cause is Cause.PASSED else 0.0
+    passed_at = agent.check.updated_at if agent.check and status.cause is Cause.PASSED else None
     ended_at = agent.evidence.session.finished or status.since
     return is_within(now, ended_at, QUIET_SECS) or is_within(now, passed_at, QUIET_SECS)
 

@@ -44,12 +44,12 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     # The registry keeps a wait when its agent ends, and also when the user prompts it to go on.
     declared = agent.entry.waiting
     if declared is not None and declared[:QUESTION_CHARS] != agent.link.answered_wait:
-        return Finding(Cause.WAIT, declared, status.since or 0.0)
+        return Finding(Cause.WAIT, declared, status.since)
     # The log shows the end of a turn before its hook has recorded the wait, and an agent may have no hooks.
     ending = agent.row.answer_end if agent.row and not session else agent.evidence.session.answer_end
     report = find_report(ending)
     if report and report.waits:
-        return Finding(Cause.WAIT, report.text or "", session.finished if session else status.since or 0.0)
+        return Finding(Cause.WAIT, report.text or "", session.finished if session else status.since)
     return None
 
 

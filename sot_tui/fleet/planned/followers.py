@@ -70,7 +70,7 @@ def _judge_next_turn(
 ) -> ConditionVerdict:
     """Judge the wait of one conflict's resolution for that of another. Only the files matter, not the answer."""
     has_own_wait = any(prompt.when.kind == NEXT_TURN for prompt in predecessor.queue.prompts)
-    if check.turn_ended_at == condition.at or has_own_wait:
+    if check.answer_mark.stamp == condition.at or has_own_wait:
         return _WAIT
     if check.conflicts:
         return ConditionVerdict(obstacle="still has a conflict")

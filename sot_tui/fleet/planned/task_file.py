@@ -7,7 +7,7 @@ from functools import partial
 from sot_tui.base import paths
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value, json_keys
+from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
@@ -41,6 +41,7 @@ class KeptEnvironment(NamedTuple):
 
 
 @json_keys(run_started_at="run_started", worked_secs="worked")
+@none_as_zero("run_started_at")
 class StoredTask(NamedTuple):
     """A planned task, with all that the engine needs to start it, or to pick it up again after a restart."""
 
@@ -52,7 +53,7 @@ class StoredTask(NamedTuple):
     row: str = ""
     verdict: ConditionVerdict = ConditionVerdict()
     """The verdict on the task's start condition at the time when it started."""
-    run_started_at: float = 0.0
+    run_started_at: float | None = None
     """The start time of the agent process that was last given the work."""
     restarts: int = 0
     keys: tuple[str, ...] = ()
@@ -123,7 +124,7 @@ class TaskFileContents(NamedTuple):
                         is_looked_after,
                         stored.run_started_at,
                         task.prompt_id,
-                        task.planned_at,
+                        task.planned_at or None,
                         stored.ended_exchanges,
                     )
         return started

@@ -7,7 +7,7 @@ import os
 from sot_tui.base.clock import format_duration
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.git.check import MAX_TRIES
-from sot_tui.base.json_values import json_keys
+from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import shell_quote
 from sot_tui.base.user_input import parse_seconds
@@ -26,6 +26,7 @@ STARTING_NOTE = "starting"
 
 
 @json_keys(wants_review="review", max_tries="tries", time_limit_secs="time_limit")
+@none_as_zero("held_since")
 class PlannedTask(NamedTuple):
     """A task that has no agent and no worktree yet."""
 
@@ -52,8 +53,8 @@ class PlannedTask(NamedTuple):
     """More about the wait, such as "next" or "held: shop/tax failed its check"."""
     is_held: bool = False
     """Something other than time is in the task's way, such as a predecessor that has stopped. `note` says what."""
-    held_since: float = 0.0
-    """Since when the task has needed the user; 0 if it does not."""
+    held_since: float | None = None
+    """Since when the task has needed the user; None if it does not."""
     list_title: str = ""
     """The task's heading, bold lead or first line in the user's list. Its agent keeps it, as `RowSnapshot.title`."""
     time_limit_secs: int = 0

@@ -10,18 +10,16 @@ import os
 from contextlib import closing, contextmanager, suppress
 from types import MappingProxyType
 
-from sot_tui.agents import report
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
-from sot_tui.agents.sessions.session import Session
 from sot_tui.base import paths
 from sot_tui.base.config import Config, load_config
 from sot_tui.base.errors import SotError, UnreadableError, describe_error
-from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.fleet import from_registry, mail_notice_failures, session_matching, snoozes, unopened_mail
+from sot_tui.fleet.reading.terminal_lists import decode_terminal_from_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import read_reviews
 from sot_tui.fleet.values import (
@@ -304,7 +302,7 @@ def fetch_terminals_from_daemon(
     caller = wire.build_client_identity(environ, host, "", home.path)
     # A daemon that does not know `tui.rows` still answers the protocol's own op, with fewer fields.
     for op, key, parse_row in (
-        ("tui.rows", "rows", _parse_terminal),
+        ("tui.rows", "rows", decode_terminal_from_list),
         ("workspace.list", "workspaces", _parse_legacy_terminal),
     ):
         answer = wire.send_request(home.clock, endpoint, caller, op, {}, ROWS_TIMEOUT_SECS)
@@ -321,16 +319,6 @@ def _has_local_terminals(environ: Mapping[str, str], fleet: Fleet) -> bool:
         agent.workspace_id for agent in fleet.registry_entries.values() if names.is_file_safe_handle(agent.workspace_id)
     )
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
-
-
-def _parse_terminal(payload: Any) -> RowSnapshot:
-    # A newer daemon may append fields that this release does not know.
-    row = RowSnapshot(*payload[: len(RowSnapshot._fields)])
-    return row._replace(
-        report=report.status_report_from_json(row.report),
-        screen_report=report.status_report_from_json(row.screen_report),
-        last_session=decode_stored_or_none(Session, row.last_session),
-    )
 
 
 def _parse_legacy_terminal(payload: Any) -> RowSnapshot:

@@ -28,7 +28,7 @@ def get_turn(agent: AgentView, now: float) -> AgentTurn:
     session = agent.session
     turn = _follow_log(agent, session, now) if session and session.transcript else _follow_reports(agent, now)
     if turn.has_finished and turn.run_started_at is None and agent.row:
-        turn = turn._replace(run_started_at=agent.row.started_at)
+        turn = turn._replace(run_started_at=agent.row.run_stamp)
     mail = agent.mail
     if (
         turn.earlier_mail is None

@@ -28,7 +28,7 @@ class AgentTurn(NamedTuple):
     answered_at: float | None = None
     """`Session.answered_at`, once the log has shown its answer."""
     run_started_at: float | None = None
-    """`RowSnapshot.started_at` of the process in which it was found finished."""
+    """`RowSnapshot.run_stamp` of the process in which it was found finished."""
     began_after: int | None = None
     """The number of the machine's last turn that had ended when this one began."""
     earlier_mail: float | None = None

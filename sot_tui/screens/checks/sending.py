@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 async def send_failure(machine: WindowState, line: AgentListEntry, check: WorkCheck, prompt: str) -> bool:
     """Send the prompt about a failed check, and return whether it is on its way. The status line gets the outcome."""
-    source = f"check-{check.commit[:12]}-{check.updated_at:.0f}"
+    source = f"check-{check.commit[:12]}-{check.result_stamp:.0f}"
 
     async def send() -> bool:
         outcome = await follow_up.send_fix_prompt(

@@ -19,9 +19,10 @@ def find_absence(machine: WindowState) -> Absence:
         return absence
     # The pause was timed by this machine's clock, which may differ from that of the engine.
     offset = round(machine.now() - machine.local_machine_time())
-    pause = Absence(pause.since + offset, pause.until + offset if pause.until else 0.0)
-    if pause.since < absence.until:
+    since = pause.since + offset
+    pause = Absence(since, None if pause.until is None else pause.until + offset)
+    if absence.until is not None and since < absence.until:
         return absence
     # A pause in which nothing finished does not replace the summary of the absence before it.
     results = morning.list_results(machine.fleet, pause, machine.now())
-    return pause if any(result.at >= pause.since for result in results) else absence
+    return pause if any(result.at >= since for result in results) else absence

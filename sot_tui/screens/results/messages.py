@@ -36,7 +36,7 @@ async def read_task_messages(client: EngineClient, agent: AgentView) -> list[Inb
             break
     # An earlier task may have had the same address. Its messages are left out, except unread ones, which this task will
     # get.
-    since = int(agent.task.planned_at) if agent.task else 0
+    since = int(agent.task.planned_at) if agent.task and agent.task.planned_at else 0
     own = (
         message
         for message in found

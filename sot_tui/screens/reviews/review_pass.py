@@ -81,7 +81,8 @@ class ReviewPass:
         # A task that was skipped or sent back rejoins the round only once its status has changed.
         earlier = self._latest.get(line.identity)
         if earlier and earlier.verdict in {Verdict.SKIPPED, Verdict.SENT_BACK}:
-            return task.cause is not earlier.status.cause or task.since > earlier.status.since
+            is_newer = (task.since or 0.0) > (earlier.status.since or 0.0)
+            return task.cause is not earlier.status.cause or is_newer
         return True
 
     def list_waiting(self, current: str) -> list[AgentListEntry]:
