@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 MAX_TOASTS = 3
 """More pushes than this at once are merged into one toast, so that they do not cover the list."""
@@ -89,7 +89,7 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
 class NewNotificationCollector:
     """Collects what to notify the user of on one machine: agents that began to wait, and new phone notifications."""
 
-    def __init__(self, machine: WindowState) -> None:
+    def __init__(self, machine: MachineState) -> None:
         self.machine = machine
         self._tracker: TurnTracker | None = None
         """Finds new needs by comparing each fleet with the previous one, because the engine does not announce them."""
@@ -106,8 +106,8 @@ class NewNotificationCollector:
         events = self._tracker.update(machine.fleet, machine.now())
         for need in (event.need for event in events if event.need):
             entry = machine.find_agent_list_entry(need.agent.id) if need.agent else None
-            if entry is None or entry.identity in machine.all_agents.entries:
-                heading = entry.label.name_and_title if entry else machine.machine
+            if entry is None or entry.identity in machine.dashboard.all_agents.entries:
+                heading = entry.label.name_and_title if entry else machine.name
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
         return texts
 
@@ -124,7 +124,7 @@ class NewNotificationCollector:
         drafts.
         """
         events = (await self._event_reader.read_new_events()).lines
-        prefix = f"{self.machine.machine}: " if self.machine.machine else ""
+        prefix = f"{self.machine.name}: " if self.machine.name else ""
         toasts = [(prefix + text, good) for text, good in format_push_toasts(self._pushes.take_new_pushes(events))]
         return toasts, any(event.topic is EventTopic.NOTICE for event in events)
 

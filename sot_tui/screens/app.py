@@ -27,7 +27,7 @@ from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
 from sot_tui.screens.terminals import key_values
 from sot_tui.screens.terminals.cells import UnderlineStyleFilter
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -105,10 +105,11 @@ class SotApp(PatchedApp):
             self.add_line_filter(signs)
         theme = themes.MONO if no_colour else theme
         self.add_line_filter(UnderlineStyleFilter(lambda: self.console, colours=not no_colour))
-        self.window_state = WindowState(
+        self.dashboard = DashboardState(
             client, editor, on_outcome=self._refresh_status_lines, on_marks=self.post_fleet_changed
         )
-        self.window_state.on_open = partial(opener.open_shared_screen, self)
+        self.machine_state = self.dashboard.local
+        self.dashboard.on_open = partial(opener.open_shared_screen, self)
         self._keys = KeyQueue(self, self._deliver_input_event, self._get_tasks_blocking_next_key)
         self._fleet_update = PostponableUpdate(
             update=lambda: self.post_message(FleetChanged()),
@@ -126,7 +127,7 @@ class SotApp(PatchedApp):
         self._bell = bell
         self.reports_tab_status = True
         """The `tab_status` setting."""
-        self._alerts = {"": alerts.NewNotificationCollector(self.window_state)}
+        self._alerts = {"": alerts.NewNotificationCollector(self.machine_state)}
         """Each machine's collector, by the machine's name. The local machine's name is empty."""
         self._elapsed_secs = 0
         self._redraws = RedrawSchedule()
@@ -138,7 +139,9 @@ class SotApp(PatchedApp):
 
     def _report_unknown_theme(self, theme: str) -> None:
         key = key_label_for("change_theme", KeyContext.EVERYWHERE)
-        self.window_state.show_error(f"There is no theme {theme!r}, so {self.theme} is used. Press {key} to choose one")
+        self.machine_state.show_error(
+            f"There is no theme {theme!r}, so {self.theme} is used. Press {key} to choose one"
+        )
 
     def apply_changed_settings(self, config: Config) -> None:
         """Apply changed theme and alert settings, and redraw the key hints in case keys were rebound."""
@@ -147,8 +150,8 @@ class SotApp(PatchedApp):
         self.reports_tab_status = config.get_bool("tab_status")
         self._update_window_title()
         theme = config.get_str("theme")
-        if theme != self.window_state.configured_theme:
-            self.window_state.configured_theme = theme
+        if theme != self.dashboard.configured_theme:
+            self.dashboard.configured_theme = theme
             if theme not in self.available_themes:
                 self._report_unknown_theme(theme)
             elif not self.no_color:
@@ -158,7 +161,7 @@ class SotApp(PatchedApp):
 
     def get_css_variables(self) -> dict[str, str]:
         """Return the theme's variables. Skip the work for Textual's initial theme, which is never drawn."""
-        is_in_textual_constructor = not hasattr(self, "window_state")
+        is_in_textual_constructor = not hasattr(self, "machine_state")
         return {} if is_in_textual_constructor else super().get_css_variables()
 
     def get_theme_variable_defaults(self) -> dict[str, str]:
@@ -167,7 +170,7 @@ class SotApp(PatchedApp):
 
     def get_default_screen(self) -> Screen[None]:
         """Create the main screen, which stays at the bottom of the stack."""
-        self.nav = AgentListScreen(self.window_state, self.connections)
+        self.nav = AgentListScreen(self.machine_state, self.connections)
         return self.nav
 
     def adapt_theme_to_terminal(self) -> None:
@@ -178,7 +181,7 @@ class SotApp(PatchedApp):
     # -- events --------------------------------------------------------------------------------------------------------
 
     def on_mount(self) -> None:
-        self._unsubscribe = self.window_state.client.subscribe_to_changes(self.post_fleet_changed)
+        self._unsubscribe = self.machine_state.client.subscribe_to_changes(self.post_fleet_changed)
         self.set_interval(1.0, self._refresh_time_dependent_displays)
         self._update_window_title()
         self._load_drafts()
@@ -211,18 +214,18 @@ class SotApp(PatchedApp):
             self._unsubscribe()
         self._keys.close()
         self._fleet_update.cancel()
-        await self.window_state.save_before_exit()
+        await self.dashboard.save_before_exit()
 
     def _load_drafts(self) -> None:
         """Load the unsent drafts at startup, and again when the engine switches between read-only and writing."""
-        if self.window_state.fleet.role is not self._drafts_loaded_as:
-            self._drafts_loaded_as = self.window_state.fleet.role
+        if self.machine_state.fleet.role is not self._drafts_loaded_as:
+            self._drafts_loaded_as = self.machine_state.fleet.role
             self.run_worker(self._reload_drafts(), group="drafts", exit_on_error=False)
 
     async def _reload_drafts(self, machine: str = "") -> None:
-        previous_count = len(self.window_state.drafts.list_unsent())
-        await self.window_state.drafts.load_stored_drafts(machine=machine)
-        if len(self.window_state.drafts.list_unsent()) != previous_count:
+        previous_count = len(self.dashboard.drafts.list_unsent())
+        await self.dashboard.drafts.load_stored_drafts(machine=machine)
+        if len(self.dashboard.drafts.list_unsent()) != previous_count:
             self._refresh_status_lines()
 
     def post_fleet_changed(self) -> None:
@@ -236,7 +239,7 @@ class SotApp(PatchedApp):
         was_key_just_delivered = monotonic() - self._key_delivered_at < _KEY_PRIORITY_SECS
         if self._keys.is_empty and not was_key_just_delivered:
             return False
-        agent_count = sum(len(machine.fleet.registry_entries) for machine in self.window_state.machines.values())
+        agent_count = sum(len(machine.fleet.registry_entries) for machine in self.dashboard.machines.values())
         if agent_count <= _LONG_LIST or not self.screen_stack:
             return False
         return not self._get_tasks_blocking_next_key()
@@ -291,18 +294,18 @@ class SotApp(PatchedApp):
 
     def _record_input(self, event: Event) -> None:
         """Record when the input was made, and how far the display was behind at that time."""
-        state = self.window_state
+        state = self.machine_state
         self._redraws.record_activity()
         driver = get_terminal_driver(self)
         if driver:
-            state.screen_lag = driver.output.display_lag_seconds(event.time)
+            state.dashboard.screen_lag = driver.output.display_lag_seconds(event.time)
         if isinstance(event, MouseDown | Key):
-            state.pauses.note_input(state.local_machine_time())
+            state.dashboard.pauses.note_input(state.dashboard.now())
         if isinstance(event, MouseDown | Key | Paste):
-            state.typed_at = event.time
+            state.dashboard.typed_at = event.time
         # A click is recorded here because its action can run before the event has bubbled up to the screen.
         if isinstance(event, MouseDown):
-            state.clicked_at = event.time
+            state.dashboard.clicked_at = event.time
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copy through the terminal, and on a Mac also through `pbcopy`."""
@@ -315,7 +318,7 @@ class SotApp(PatchedApp):
         A message tells the user, because the clipboard must never change unnoticed.
         """
         self.copy_to_clipboard(event.text)
-        self.window_state.show_success(show.format_clipboard_notice(pluralize(len(event.text), "character")))
+        self.machine_state.show_success(show.format_clipboard_notice(pluralize(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
         """Update every open screen after the agents have changed, including screens that are visible below a dialog."""
@@ -341,9 +344,9 @@ class SotApp(PatchedApp):
         if self._keys.is_late:  # a redraw would make the queued keys wait even longer
             return
         previous_agent_list = self._last_agent_list
-        self._last_agent_list = self.window_state.all_agents
+        self._last_agent_list = self.dashboard.all_agents
         if self._elapsed_secs % _MARKS_SYNC_SECS == 0:
-            self.window_state.sync_agent_marks_with_disk()
+            self.dashboard.sync_agent_marks_with_disk()
         is_due = self._redraws.count_second_and_check_redraw_due()
         has_list_changed = previous_agent_list is not self._last_agent_list
         is_other_screen_open = len(self.screen_stack) > 1
@@ -352,8 +355,8 @@ class SotApp(PatchedApp):
 
     def _was_lock_just_cleared(self) -> bool:
         """Return whether the banner about a cleared registry lock may still be shown, and has yet to expire."""
-        cleared = self.window_state.fleet.last_lock_removal
-        return cleared is not None and self.window_state.now() - cleared.at < ACTIVE_SECS
+        cleared = self.machine_state.fleet.last_lock_removal
+        return cleared is not None and self.machine_state.now() - cleared.at < ACTIVE_SECS
 
     def _refresh_screens(self) -> None:
         self._update_window_title()
@@ -367,7 +370,7 @@ class SotApp(PatchedApp):
 
         When the dashboard runs in a browser, only the title is set.
         """
-        content = terminal_tab.build_terminal_tab_title_and_status(self.window_state)
+        content = terminal_tab.build_terminal_tab_title_and_status(self.machine_state)
         driver = get_terminal_driver(self)
         if driver:
             title_only = terminal_tab.TabTitleAndStatus(content.title)
@@ -403,7 +406,7 @@ class SotApp(PatchedApp):
 
         Agents that are already waiting at that moment get no alert.
         """
-        for name, machine in self.window_state.machines.items():
+        for name, machine in self.dashboard.machines.items():
             # A machine that was removed and added again has a new state, and so needs a new collector.
             has_collector = name in self._alerts and self._alerts[name].machine is machine
             if not machine.outage and not has_collector:
@@ -412,7 +415,7 @@ class SotApp(PatchedApp):
 
     def _list_notification_collectors(self) -> list[alerts.NewNotificationCollector]:
         """Return each connected machine's collector. Call `_set_up_newly_connected_machines` first."""
-        return [self._alerts[name] for name, machine in self.window_state.machines.items() if not machine.outage]
+        return [self._alerts[name] for name, machine in self.dashboard.machines.items() if not machine.outage]
 
     def _show_toasts_for_new_pushes(self) -> None:
         """Show toasts for new push notifications if an event log has changed."""
@@ -420,8 +423,8 @@ class SotApp(PatchedApp):
         for collector in self._list_notification_collectors():
             if not collector.poll_event_log_for_change():
                 continue
-            name = collector.machine.machine
-            drafts = self.window_state.drafts
+            name = collector.machine.name
+            drafts = self.dashboard.drafts
             if drafts.list_unsent():  # another window may have sent one of them
                 reloading = drafts.load_stored_drafts(reload=True, machine=name)
                 self.run_worker(reloading, group="drafts", exit_on_error=False)
@@ -434,7 +437,7 @@ class SotApp(PatchedApp):
         except RefusedError:  # the engine is being replaced, and the next one's log is read from its start
             return
         if may_have_new_drafts:
-            self.run_worker(self._reload_drafts(collector.machine.machine), group="drafts", exit_on_error=False)
+            self.run_worker(self._reload_drafts(collector.machine.name), group="drafts", exit_on_error=False)
         for text, good in toasts:
             if isinstance(self.screen, BaseScreen) and self.screen.show_push_notification_inline(text, good=good):
                 continue
@@ -464,7 +467,7 @@ class SotApp(PatchedApp):
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
         """Show the error of a worker that outlived its screen. The app keeps running."""
         if event.state is WorkerState.ERROR:
-            self.window_state.show_error(format_worker_error(event.worker))
+            self.machine_state.show_error(format_worker_error(event.worker))
 
     # -- global actions ------------------------------------------------------------------------------------------------
 
@@ -484,25 +487,25 @@ class SotApp(PatchedApp):
         from sot_tui.screens.dialogs.theme import ThemePicker
 
         if self.no_color:
-            self.window_state.show_error("NO_COLOR is set, so there are no themes to choose from")
+            self.machine_state.show_error("NO_COLOR is set, so there are no themes to choose from")
         else:
-            self.push_screen(ThemePicker(self.window_state))
+            self.push_screen(ThemePicker(self.machine_state))
 
     def action_command_palette(self) -> None:
         from sot_tui.screens.dialogs.palette import DashboardPalette
 
         if not self.screen.has_class("--textual-command-palette"):
-            self.push_screen(DashboardPalette(self.window_state))
+            self.push_screen(DashboardPalette(self.machine_state))
 
     def action_help_quit(self) -> None:
         """On Ctrl+C, tell the user which key closes the dashboard."""
         close = key_label_for("quit", KeyContext.EVERYWHERE)
         back = key_label_for("back", KeyContext.PROMPT)
-        self.window_state.show_success(f"Press {close} to close the dashboard ({back} first, if you are typing)")
+        self.machine_state.show_success(f"Press {close} to close the dashboard ({back} first, if you are typing)")
 
     def action_open_settings(self) -> None:
         if self.settings is None:
-            self.window_state.show_error("The settings cannot be opened from this window")
+            self.machine_state.show_error("The settings cannot be opened from this window")
         else:
             self.run_worker(self.settings.open_settings_file_in_editor(self), group=OPENING, exit_on_error=False)
 
@@ -512,6 +515,9 @@ class SotApp(PatchedApp):
         screen = self.screen
         if isinstance(screen, BaseScreen) and screen.KEY_CONTEXT is not KeyContext.HELP:
             help_screen = HelpScreen(
-                self.window_state, screen.active_context, screen.get_symbol_legend(), states=screen.shows_agent_states()
+                self.machine_state,
+                screen.active_context,
+                screen.get_symbol_legend(),
+                states=screen.shows_agent_states(),
             )
             self.push_screen(help_screen)

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from textual.content import Content
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 T = TypeVar("T")
@@ -78,9 +78,10 @@ class BaseScreen(PatchedScreen[T]):
             cls.BINDINGS = [*actions.make_key_bindings_for_context(cls.KEY_CONTEXT)]
         super().__init_subclass__()
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, machine_state: MachineState) -> None:
         super().__init__()
-        self.window_state = window_state
+        self.machine_state = machine_state
+        self.dashboard = machine_state.dashboard
         self._parts: dict[str, Widget] = {}
         self.workers_awaiting_user: set[object] = set()
         """Workers that are waiting for the user's answer. Key presses must not be queued behind them."""
@@ -106,7 +107,7 @@ class BaseScreen(PatchedScreen[T]):
     def copy_with_notice(self, text: str, what: str = "") -> None:
         """Put text on the clipboard and say so. `what` names it; by default, its length does."""
         self.app.copy_to_clipboard(text)
-        self.window_state.show_success(show.format_clipboard_notice(what or pluralize(len(text), "character")))
+        self.machine_state.show_success(show.format_clipboard_notice(what or pluralize(len(text), "character")))
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
@@ -140,7 +141,7 @@ class BaseScreen(PatchedScreen[T]):
         return self.KEY_CONTEXT
 
     def create_header(self) -> Widget:
-        return TopBar(self.window_state, self.list_has_focus, self.leads_to_every_need)
+        return TopBar(self.machine_state, self.list_has_focus, self.leads_to_every_need)
 
     def list_has_focus(self) -> bool:
         return False
@@ -178,12 +179,12 @@ class BaseScreen(PatchedScreen[T]):
         """Return whether an action is possible now. If it is not, show the reason on the message line."""
         reason = self.explain_why_action_unavailable(name)
         if reason:
-            self.window_state.show_error(reason)
+            self.machine_state.show_error(reason)
         return not reason
 
     def explain_why_action_unavailable(self, name: str) -> str:
         """Return one sentence on why an action is not possible now, or an empty string if it is."""
-        fleet = self.window_state.fleet
+        fleet = self.machine_state.fleet
         if actions.find_action(self.KEY_CONTEXT, name).writes and not fleet.is_host:
             return fleet.read_only_reason
         if name == "clear_lock" and fleet.lock.phase in {RegistryLockPhase.FREE, RegistryLockPhase.UNKNOWN}:
@@ -191,23 +192,23 @@ class BaseScreen(PatchedScreen[T]):
         return ""
 
     def action_clear_lock(self) -> None:
-        self.window_state.open("lock_recovery")
+        self.machine_state.open("lock_recovery")
 
     def action_compose(self) -> AwaitMount:
-        return self.window_state.open("new_message")
+        return self.machine_state.open("new_message")
 
     def action_broadcast(self) -> AwaitMount:
-        return self.window_state.open("broadcast")
+        return self.machine_state.open("broadcast")
 
     def action_drafts(self) -> None:
-        self.window_state.open("drafts")
+        self.machine_state.open("drafts")
 
     def action_back(self) -> None:
         self.dismiss()
 
     @on(MouseDown)
     def _record_click_time(self, event: MouseDown) -> None:
-        self.window_state.typed_at = self.window_state.clicked_at = event.time
+        self.dashboard.typed_at = self.dashboard.clicked_at = event.time
 
     @on(ScreenResume)
     def _refresh_on_resume(self, event: ScreenResume) -> None:
@@ -222,7 +223,7 @@ class BaseScreen(PatchedScreen[T]):
     @on(LineList.Missed)
     def _report_ignored_click(self) -> None:
         """Tell the user that a click was ignored because the list moved just before it."""
-        self.window_state.show_error("The list moved just as you clicked. Please click again")
+        self.machine_state.show_error("The list moved just as you clicked. Please click again")
 
     # -- the help ------------------------------------------------------------------------------------------------------
 
@@ -320,7 +321,7 @@ class BaseScreen(PatchedScreen[T]):
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
         """Show the error of a worker that this screen started. The app keeps running."""
         if event.state is WorkerState.ERROR:
-            self.window_state.show_error(format_worker_error(event.worker))
+            self.machine_state.show_error(format_worker_error(event.worker))
 
     def update_status_lines(self) -> None:
         """Update the top bar, the stuck-lock banner, the status message and the key hints."""
@@ -352,9 +353,9 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
     Dialog.-narrow > .frame { width: 100%; }
     """
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
-        self.earlier_outcome = window_state.last_outcome
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
+        self.earlier_outcome = machine_state.dashboard.last_outcome
         """The last result before this dialog opened. It is about something else, so the dialog does not show it."""
 
     def usable_width(self, max_width: int) -> int:
@@ -372,7 +373,8 @@ class ActionGroup:
 
     def __init__(self, screen: BaseScreen[None]) -> None:
         self._screen = screen
-        self.window_state = screen.window_state
+        self.machine_state = screen.machine_state
+        self.dashboard = screen.machine_state.dashboard
 
 
 def in_worker(

@@ -26,7 +26,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine,
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _TIME_CELLS = 8
 _KIND_CELLS = 9
@@ -41,21 +41,21 @@ class EventsScreen(BaseScreen[None]):
     HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#events"
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
         self._events: dict[str, EventLogEntry] = {}
-        self._event_reader = EventLogReader(window_state.client)
+        self._event_reader = EventLogReader(machine_state.client)
         # The engine's event count at the last fetch. A snapshot with another count causes the next fetch.
         self._count = 0
         self._file = ""
 
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="events-title")
-        yield StuckLockBanner(self.window_state)
+        yield StuckLockBanner(self.machine_state)
         yield FilterLine("events")
         yield LineList(self._paint_event, id="events")
         yield show.SanitizedTextWidget(id="events-detail")
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.EVENTS)
 
     # -- showing -----------------------------------------------------------------------------------------------------
@@ -68,12 +68,12 @@ class EventsScreen(BaseScreen[None]):
         self._show_events()
 
     def refresh_from_agent_snapshot(self) -> None:
-        if self.is_open and self.window_state.fleet.event_count != self._count:
+        if self.is_open and self.machine_state.fleet.event_count != self._count:
             self._fetch_events()
 
     @work(group="read", exclusive=True, exit_on_error=False)
     async def _fetch_events(self) -> None:
-        self._count = self.window_state.fleet.event_count
+        self._count = self.machine_state.fleet.event_count
         batch = await self._event_reader.read_new_events()
         if not self.is_open:
             return
@@ -139,7 +139,7 @@ class EventsScreen(BaseScreen[None]):
         It is not shown if the unfiltered log is following the newest event, since it appears in the log anyway.
         """
         if not self._is_last_event_selected() or self._filter_input_widget.text:
-            self.window_state.show_command_result(CommandOutcome(good, words))
+            self.machine_state.show_command_result(CommandOutcome(good, words))
         return True
 
     def _paint_event(self, key: str, width: int, is_selected: bool) -> tuple[StyledTextSpan, ...]:
@@ -148,7 +148,7 @@ class EventsScreen(BaseScreen[None]):
         if event is None:
             return ()
         event_time = time.localtime(event.at)
-        is_today = time.strftime("%F", event_time) == time.strftime("%F", time.localtime(self.window_state.now()))
+        is_today = time.strftime("%F", event_time) == time.strftime("%F", time.localtime(self.machine_state.now()))
         at = time.strftime("%H:%M:%S" if is_today else "%b %d", event_time)
         kind = _KIND_CELLS if width >= MEDIUM_FROM else 0
         pieces = [

@@ -65,20 +65,20 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     picked_theme = _get_picked_theme(marks, config)
 
     app = _create_app(connection, config, picked_theme)
-    app.window_state.marks = marks
-    app.window_state.marks_file = marks_file
-    app.window_state.configured_theme = config.get_str("theme")
-    app.window_state.home = home
+    app.dashboard.marks = marks
+    app.dashboard.marks_file = marks_file
+    app.dashboard.configured_theme = config.get_str("theme")
+    app.dashboard.home = home
     app.reports_tab_status = config.get_bool("tab_status")
-    app.settings = LiveSettings(settings_file, app.window_state, app.apply_changed_settings, readonly=readonly)
-    app.window_state.show_error(marks.error)
+    app.settings = LiveSettings(settings_file, app.machine_state, app.apply_changed_settings, readonly=readonly)
+    app.machine_state.show_error(marks.error)
     for number in _SIGNALS:
         # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
         asyncio.get_running_loop().add_signal_handler(number, app.exit)
     if config.sources["theme"] is settings.SettingSource.DEFAULT and not picked_theme:
         app.adapt_theme_to_terminal()
 
-    machines = MachineConnections(app.window_state, home, os.environ, app.post_fleet_changed, readonly=readonly)
+    machines = MachineConnections(app.machine_state, home, os.environ, app.post_fleet_changed, readonly=readonly)
     app.connections = machines
     if on:
         machines.show_only_one_machine(on)
@@ -143,13 +143,13 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
         connection.start().add_done_callback(lambda _: app.exit())  # `close` raises the error that ended it
         await connection.wait_ready()
         if connection.upgrade_news:
-            app.window_state.show_success(connection.upgrade_news)
+            app.machine_state.show_success(connection.upgrade_news)
         await asyncio.sleep(_PRELOAD_DELAY_SECS)
         await opener.import_screens_and_engine()
         from sot_tui.screens.dialogs import set_up  # noqa: PLC0415  (not in the first frame)
 
-        if not app.window_state.only_machine:
-            await set_up.offer_missing_setup(app.window_state, home)
+        if not app.dashboard.only_machine:
+            await set_up.offer_missing_setup(app.machine_state, home)
     except Exception as error:  # noqa: BLE001  (`main` raises it)
         app.crash = app.crash or error
         connection.start()  # closing the app waits for commands

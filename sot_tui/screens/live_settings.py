@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from textual.app import App
 
     from sot_tui.base.config import Config, SettingsFile
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 2.0
 _NEED_RESTART = ("operator", "agent_folders", "ascii", "mouse")
@@ -41,24 +41,24 @@ class LiveSettings:
     """Applies changes in the settings file to the running dashboard: its key bindings, editor and viewer."""
 
     def __init__(
-        self, file: SettingsFile, window_state: WindowState, on_change: Callable[[Config], None], *, readonly: bool
+        self, file: SettingsFile, machine_state: MachineState, on_change: Callable[[Config], None], *, readonly: bool
     ) -> None:
         """Apply the current settings. `on_change` is called with the new settings whenever the file changes later."""
         self._file = file
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._on_change = on_change
         self._readonly = readonly
         self._at_start = file.config
         self._apply_settings_to_window(file.config)
 
     def _apply_settings_to_window(self, config: Config) -> None:
-        state = self._window_state
-        state.editor = config.get_str("editor")
-        state.viewer = config.get_str("viewer")
-        state.keys, error = reserved_keys.read_reserved_keys(config)
+        state = self._machine_state
+        state.dashboard.editor = config.get_str("editor")
+        state.dashboard.viewer = config.get_str("viewer")
+        state.dashboard.keys, error = reserved_keys.read_reserved_keys(config)
         keymap, warnings = load_keymap(config)
         actions.set_active_keymap(keymap)
-        state.key_warnings = (error, *warnings) if error else tuple(warnings)
+        state.dashboard.key_warnings = (error, *warnings) if error else tuple(warnings)
 
     async def poll_settings_file_for_changes(self) -> None:
         """Poll the settings file and apply any changes to the dashboard, until cancelled."""
@@ -71,11 +71,11 @@ class LiveSettings:
         if not await asyncio.to_thread(self._file.reload_if_changed):
             return
         config = self._file.config
-        state = self._window_state
+        state = self._machine_state
         if not config.unreadable:  # a typing error must not give the user's keys their default meanings
             self._apply_settings_to_window(config)
-        state.last_outcome = None
-        if not config.warnings and not state.key_warnings:
+        state.dashboard.last_outcome = None
+        if not config.warnings and not state.dashboard.key_warnings:
             waiting = [name for name in _NEED_RESTART if config.values[name] != self._at_start.values[name]]
             exception = f", except {', '.join(waiting)}: restart for that" if waiting else ""
             state.show_success(f"Settings applied{exception}")
@@ -87,17 +87,17 @@ class LiveSettings:
 
         path = self._file.config.path
         if self._readonly:
-            self._window_state.show_error(f"This window is read-only. The settings are in {path}")
+            self._machine_state.show_error(f"This window is read-only. The settings are in {path}")
             return
         try:
             await asyncio.to_thread(_create_settings_file_if_missing, path)
         except OSError as failure:
-            self._window_state.show_error(f"{path} could not be created: {failure.strerror}")
+            self._machine_state.show_error(f"{path} could not be created: {failure.strerror}")
             return
-        error = await edit_file(app, self._window_state.editor, path)
+        error = await edit_file(app, self._machine_state.dashboard.editor, path)
         await self.apply_changed_settings()
         if error:
-            self._window_state.show_error(f"{error}. The settings are in {path}")
+            self._machine_state.show_error(f"{error}. The settings are in {path}")
 
 
 def _create_settings_file_if_missing(path: str) -> None:

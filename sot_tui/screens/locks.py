@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.comm.lock_inspection import ReclaimMarker
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _REGISTRY = "registry"
 _MARKER = "marker"
@@ -64,8 +64,8 @@ class LocksScreen(BaseScreen[None]):
     HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#locks"
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
         self._locks: RegistryAndInboxLockStates | None = None
         self._rows: dict[str, LockListEntry] = {}
 
@@ -77,7 +77,7 @@ class LocksScreen(BaseScreen[None]):
         with VerticalScroll(id="locks-detail"):
             yield show.SanitizedTextWidget(id="locks-detail-title")
             yield show.SanitizedTextWidget(id="locks-detail-body")
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.LOCKS)
 
     # -- inspecting ----------------------------------------------------------------------------------------------------
@@ -101,7 +101,7 @@ class LocksScreen(BaseScreen[None]):
 
     @work(group="look", exclusive=True, exit_on_error=False)
     async def _fetch_and_show_lock_states(self) -> None:
-        locks = await self.window_state.client.run_command(InspectAllLocks())
+        locks = await self.machine_state.client.run_command(InspectAllLocks())
         if self.is_open:
             self._locks = locks
             self._show_locks()
@@ -109,7 +109,7 @@ class LocksScreen(BaseScreen[None]):
     # -- showing -----------------------------------------------------------------------------------------------------
 
     def _show_locks(self) -> None:
-        fleet = self.window_state.fleet
+        fleet = self.machine_state.fleet
         title = show.fill_markup_template(" [b]Locks[/]  [$faint]$home[/]", home=fleet.home)
         self.set_widget_text("locks-title", title)
         self.set_widget_text("locks-columns", Content.styled(self._format_header(), "$faint"))
@@ -118,7 +118,7 @@ class LocksScreen(BaseScreen[None]):
         if locks is None:
             note.set_content(Content.styled("  Checking …", "$faint"))
             return
-        self._rows = _build_lock_list_entries(locks, self.window_state.now())
+        self._rows = _build_lock_list_entries(locks, self.machine_state.now())
         lines = self.get_cached_child("locks", LineList)
         lines.set_line_keys(tuple(self._rows))
         paragraphs = [
@@ -200,7 +200,7 @@ class LocksScreen(BaseScreen[None]):
         "Clear lock" gets a hint only if this machine can prove that the lock's holder is dead. Its key works even
         without the hint, and then opens a dialog that says who can clear the lock.
         """
-        return super().should_show_key_hint(name) and (name != "clear_lock" or self.window_state.fleet.lock.dead)
+        return super().should_show_key_hint(name) and (name != "clear_lock" or self.machine_state.fleet.lock.dead)
 
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         return (

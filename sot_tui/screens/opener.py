@@ -1,7 +1,7 @@
 """Loads screens lazily after the first frame, and opens screens for code that cannot import them.
 
 A screen normally opens another by importing it and calling `push_screen` or `wait_for`. A base class cannot import its
-own subclasses, so it names one to `window_state.open`, and the app creates it here.
+own subclasses, so it names one to `machine_state.open`, and the app creates it here.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from textual.app import App
     from textual.widget import AwaitMount
 
-    from sot_tui.screens.window_state import SharedScreen, WindowState
+    from sot_tui.screens.window_state import MachineState, SharedScreen
 
 _FOLDER = Path(__file__).parent
 FIRST_STYLESHEETS = (_FOLDER / "app.tcss", _FOLDER / "list/nav.tcss")
@@ -41,7 +41,7 @@ async def import_screens_and_engine() -> None:
         pass
 
 
-def open_shared_screen(app: App[None], machine: WindowState, name: SharedScreen, owner: str) -> AwaitMount:
+def open_shared_screen(app: App[None], machine: MachineState, name: SharedScreen, owner: str) -> AwaitMount:
     """Open a screen that a base class has named. `owner` is the address whose threads or sent messages it shows."""
     if name == "lock_recovery":
         from sot_tui.screens.dialogs.recover import LockRecoveryDialog

@@ -21,7 +21,7 @@ from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _PUSH_TITLES = "\x1b[22;0t"
 _POP_TITLES = "\x1b[23;0t"
@@ -44,16 +44,17 @@ class TabTitleAndStatus(NamedTuple):
     status: TabStatusReport = NO_STATUS
 
 
-def build_terminal_tab_title_and_status(window_state: WindowState) -> TabTitleAndStatus:
+def build_terminal_tab_title_and_status(machine_state: MachineState) -> TabTitleAndStatus:
     """Return the title and status for the terminal's tab, summarizing the agents and messages of all machines."""
-    agents = window_state.all_agents
-    fleet = window_state.machines.get(window_state.only_machine, window_state).fleet
-    unseen_machines = describe_machines_with_stale_data(window_state)
-    messages = sum(machine.unopened_message_count for machine in window_state.machines.values())
+    dashboard = machine_state.dashboard
+    agents = dashboard.all_agents
+    fleet = dashboard.machines.get(dashboard.only_machine, machine_state).fleet
+    unseen_machines = describe_machines_with_stale_data(machine_state.dashboard)
+    messages = sum(machine.unopened_message_count for machine in dashboard.machines.values())
     sees_all_agents = (
         not unseen_machines
         and fleet.registry.status not in {RegistryReadStatus.NOT_YET, RegistryReadStatus.UNREADABLE}
-        and not window_state.is_loading_machines
+        and not dashboard.is_loading_machines
     )
     return TabTitleAndStatus(
         sanitize_line(overview.format_window_title(fleet, agents, unseen_machines, messages)),

@@ -1,17 +1,15 @@
-"""State shared by all screens of one dashboard: the engine client, the drafts and the last status message.
+"""The state that outlives any screen: `DashboardState` for the whole window, and a `MachineState` for each machine.
 
-It outlives any screen: a draft stays here until its message is in the recipient's inbox, and a command's result is
-shown even if its screen has closed.
-
-There is one `WindowState` for each machine in the list. A screen about one agent is given the state of that agent's
-machine, and so works the same for a local agent and a remote one.
+A draft stays here until its message is in the recipient's inbox, and a command's result is shown even if its screen has
+closed. A screen about one agent is given the state of that agent's machine, and so works the same for a local agent and
+a remote one.
 """
 
 from __future__ import annotations
 
 import asyncio
 import operator
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from sot_tui.base.light_typing import NamedTuple
@@ -24,11 +22,9 @@ from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFil
 from sot_tui.fleet.values import EngineRole, Fleet, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.ticks import TickedOptions
-from sot_tui.screens.checks.line_text import describe_unchecked_tasks
 from sot_tui.screens.checks.pauses import InputPauses
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.mail.drafts import Draft, DraftStore
-from sot_tui.screens.merges.progress_text import format_merge_queue_status
 from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard
 
 if TYPE_CHECKING:
@@ -42,28 +38,12 @@ if TYPE_CHECKING:
     from sot_tui.screens.machines.status import MachineOutage
 
 SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast", "mail_search", "threads", "sent"]
-"""The screens that are opened by name, through `WindowState.open`. Their own base classes open them, and could not
+"""The screens that are opened by name, through `MachineState.open`. Their own base classes open them, and could not
 import them without a cycle."""
-
-MESSAGE_SECS = 8.0
-"""How long an outcome stays on the message line: long enough to read twice, but gone before it is stale."""
-
 
 _WAIT_SECS = 3.0
 _WAIT_POLLS = 60
 """How long to wait for a command's effect, and how many times to poll. The engine may be another process."""
-_SERVICE_ADVICE = {
-    "watch": "the list may be up to two seconds late",
-    "look": "the list may be out of date; run sot-tui doctor",
-    "mail": "message counts may be out of date; run sot-tui doctor",
-    "home": "run sot-tui doctor",
-    "log": "events are shown here but not saved",
-    "checks": "no turn is checked until this is fixed",
-    "merges": "queued merges wait until this is fixed",
-    "operator": "you cannot send or receive messages for now",
-    "socket": "other windows are read-only for now",
-}
-"""For each background service, what its failure means for the user or how to fix it."""
 
 
 class GivenAnswer(NamedTuple):
@@ -79,41 +59,20 @@ class _UnsavedMarks(NamedTuple):
     values: dict[str, object]
 
 
-class _PerMachineState:
-    """The attributes of `WindowState` that each machine has its own copy of.
-
-    All other attributes are stored in one `__dict__`, which the states of all machines share.
-    """
-
-    __slots__ = ("__dict__", "_overview_cache", "answered", "client", "machine", "outage")
-
-    def _init_state_for_machine(self, machine: str, client: EngineClient) -> None:
-        self.machine = machine
-        self.client = client
-        self.answered: dict[str, GivenAnswer] = {}
-        """The blocked agents that the user has answered, by agent id."""
-        self.outage: MachineOutage | None = None
-        """Set while there is no connection to this machine."""
-        self._overview_cache = OverviewCache(machine)
-
-
 @dataclass(eq=False)
-class WindowState(_PerMachineState):
-    """The state shared by all screens of one dashboard, such as drafts and the status message.
+class DashboardState:
+    """What all screens and machines of one window share, such as drafts, marks and the status message."""
 
-    There is one instance for each machine, which also holds that machine's agents and engine connection.
-    """
-
-    client: EngineClient
+    local_client: InitVar[EngineClient]
     editor: str = "vi"
     """The command that starts the user's editor."""
     last_outcome: CommandOutcome | None = None
     last_outcome_at: float = 0.0
     on_outcome: Callable[[], None] | None = None
     """Called when there is a new status message."""
-    on_open: Callable[[WindowState, SharedScreen, str], AwaitMount] = field(init=False)
+    on_open: Callable[[MachineState, SharedScreen, str], AwaitMount] = field(init=False)
     drafts: DraftStore = field(init=False)
-    machines: dict[str, WindowState] = field(init=False)
+    machines: dict[str, MachineState] = field(init=False)
     """The state of each machine by its name. The dashboard's own is first, and its name is empty."""
     unsent_answers: dict[str, str] = field(default_factory=dict)
     """Answer text that was typed but not sent, by request id."""
@@ -161,7 +120,7 @@ class WindowState(_PerMachineState):
     """Called with the identity of a blocked agent that the user has just answered."""
     on_open_prompt: Callable[[Draft], object] = lambda _: None
     """Goes back to the list, and opens the prompt box on a draft."""
-    _removed_machines: dict[str, WindowState] = field(default_factory=dict)
+    _removed_machines: dict[str, MachineState] = field(default_factory=dict)
     _saving: asyncio.Task[None] | None = None
     _unsaved: list[_UnsavedMarks] = field(default_factory=list)
     _combined_list: AgentListSnapshot = field(default_factory=lambda: AgentListSnapshot({}, 0))
@@ -169,28 +128,20 @@ class WindowState(_PerMachineState):
     _combined_from: Sequence[AgentListSnapshot] = ()
     """The machines' lists from which `_combined_list` was made."""
 
-    def __post_init__(self) -> None:
-        self._init_state_for_machine("", self.client)
-        self.machines = {"": self}
+    def __post_init__(self, local_client: EngineClient) -> None:
+        self.machines = {}
+        local = self.add_machine("", local_client)
         self.drafts = DraftStore(
-            self.client, self.show_command_result, self.record_user_answered_agent, self._reachable_clients
+            local_client, local.show_command_result, local.record_user_answered_agent, self._reachable_clients
         )
 
-    def open(self, screen: SharedScreen, owner: str = "") -> AwaitMount:
-        """Open a screen for this machine. `owner` is the address whose threads or sent messages it shows."""
-        return self.on_open(self, screen, owner)
-
-    def add_machine(self, name: str, client: EngineClient) -> WindowState:
-        """Add another machine's agents to the list, and return the new `WindowState` for that machine."""
-        # Skip `__init__`: the new state shares this one's `__dict__`, and only its slots are its own.
-        state = object.__new__(WindowState)
-        state.__dict__ = self.__dict__
-        self.machines[name] = state
-        state._init_state_for_machine(name, client)
-        return state
+    def add_machine(self, name: str, client: EngineClient) -> MachineState:
+        """Add a machine's agents to the list."""
+        self.machines[name] = MachineState(self, name, client)
+        return self.machines[name]
 
     def remove_machine(self, name: str) -> None:
-        """Remove a machine's agents from the list. Its `WindowState` is kept for any screen that still uses it."""
+        """Remove a machine's agents from the list. Its `MachineState` is kept for any screen that still uses it."""
         self._removed_machines[name] = self.machines.pop(name)
         for key in list(self.marked):
             machine, _ = split_machine_and_key(key)
@@ -202,48 +153,17 @@ class WindowState(_PerMachineState):
         return {name: state.client for name, state in self.machines.items() if name == "" or not state.outage}
 
     @property
-    def local_machine_state(self) -> WindowState:
-        """The `WindowState` of the machine that runs the dashboard."""
+    def local(self) -> MachineState:
+        """The `MachineState` of the machine that runs the dashboard."""
         return self.machines[""]
 
-    def machine_state_for_entry(self, entry: AgentListEntry | None) -> WindowState:
-        """Return the `WindowState` of the machine that a listed agent runs on.
+    def get_machine(self, entry: AgentListEntry | None) -> MachineState:
+        """Return the `MachineState` of the machine that a listed agent runs on.
 
         If `entry` is None, return that of the machine given with `--on`, or else of the local machine.
         """
         name = entry.machine if entry else self.only_machine
         return self.machines.get(name) or self._removed_machines[name]
-
-    def split_key_into_machine_state_and_key(self, key: str) -> tuple[WindowState | None, str]:
-        """Split an agent list key into its machine's `WindowState` and the key without the machine prefix.
-
-        The state is None if that machine has been removed. Called on a remote machine's state, this always returns that
-        same state: a key from a remote machine is not trusted to refer to other machines.
-        """
-        machine, own_key = split_machine_and_key(key)
-        if not self.machine:
-            return self.machines.get(machine), own_key
-        if machine == self.machine:
-            return self, own_key
-        return self, key
-
-    def prefix_title_with_machine(self, title: str) -> str:
-        """Return a dialog's title, preceded by the machine's name if this state belongs to a remote machine."""
-        return f"On {self.machine}: {title}" if self.machine else title
-
-    def prefix_key_with_machine(self, key: str) -> str:
-        """Prefix one of this machine's keys with the machine's name, as in the list of all machines' agents.
-
-        Keys of the local machine, and keys that already have the prefix, are returned unchanged.
-        """
-        if not self.machine:
-            return key
-        _, own_key = self.split_key_into_machine_state_and_key(key)
-        return prefix_key_with_machine(self.machine, own_key)
-
-    @property
-    def fleet(self) -> Fleet:
-        return self.client.fleet
 
     @property
     def was_last_input_a_click(self) -> bool:
@@ -251,29 +171,8 @@ class WindowState(_PerMachineState):
         return self.clicked_at == self.typed_at
 
     def now(self) -> float:
-        """Return the current time on this state's machine, which is used to show how old its agents' statuses are.
-
-        The time stands still while that machine is offline.
-        """
-        return self.outage.since_there if self.outage else self.client.now()
-
-    def local_machine_time(self) -> float:
         """Return the time on the machine that runs the dashboard."""
-        return self.local_machine_state.client.now()
-
-    @property
-    def agents_on_this_machine(self) -> AgentListSnapshot:
-        """The agent list of this machine alone, in display order. Its keys do not start with the machine's name."""
-        return self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
-
-    def get_agent_inputs_token(self, agent_id: str) -> object:
-        """Return an opaque value that callers compare to tell whether an agent's data has changed.
-
-        A change to the agent's git status alone does not change the value.
-        """
-        # The tokens are brought up to date together with the list.
-        self._overview_cache.get_or_build_overview(self.fleet, self.marks, self.now())
-        return self._overview_cache.get_inputs_token(agent_id)
+        return self.local.client.now()
 
     @property
     def all_agents(self) -> AgentListSnapshot:
@@ -293,26 +192,138 @@ class WindowState(_PerMachineState):
         return self._combined_list
 
     @property
-    def clock_lag_secs(self) -> int:
-        """How many seconds this machine's clock is behind that of the machine that runs the dashboard."""
-        return round(self.local_machine_time() - self.client.now())
-
-    @property
     def has_no_agents(self) -> bool:
         """Whether the agent list is empty, apart from the entry for the user's own inbox."""
-        return all(key == self.fleet.operator and not entry.why for key, entry in self.all_agents.entries.items())
-
-    @property
-    def unopened_message_count(self) -> int:
-        """The number of messages on this machine that the user has not opened."""
-        is_listed = self.only_machine in {"", self.machine}
-        return self.fleet.get_mail(self.fleet.operator).unseen_count if is_listed else 0
+        return all(key == self.local.fleet.operator and not entry.why for key, entry in self.all_agents.entries.items())
 
     @property
     def setup_hint_text(self) -> str:
         """The first-start setup hints, joined into one line."""
         hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
         return f"Press {hints}" if hints else ""
+
+    def store_marks(self, key: str, values: dict[str, object]) -> None:
+        """Show changed marks at once, and save them in the background. `key` is the one in the file."""
+        self.marks = self.marks.with_preferences(key, values)
+        self._unsaved.append(_UnsavedMarks(key, values))
+        self.on_marks()
+        self.sync_agent_marks_with_disk()
+
+    def sync_agent_marks_with_disk(self) -> None:
+        """In the background, save this window's marks on agents (such as pins) and load those of other windows."""
+        is_syncing = self._saving is not None and not self._saving.done()
+        if self.marks_file is not None and not is_syncing:
+            self._saving = asyncio.create_task(self._flush_and_reload_agent_marks(self.marks_file))
+
+    async def _flush_and_reload_agent_marks(self, file: UserPreferencesFile) -> None:
+        """Write the unsaved marks in order, then read the file. After an error, they stay queued for the next call."""
+        while True:
+            while self._unsaved:
+                if self.local.fleet.role is EngineRole.READ_ONLY:
+                    return
+                oldest = self._unsaved[0]
+                error = await asyncio.to_thread(file.update_preferences, oldest.key, oldest.values)
+                if error:
+                    if error != self.marks.error:  # each sync tries again, so report an error only once
+                        self.marks = self.marks._replace(error=error)
+                        self.local.show_error(f"Not saved: {error}")
+                    return
+                del self._unsaved[0]
+            stored = await asyncio.to_thread(file.read)
+            # A mark that was set during the read is not in `stored`, so it is saved and the file is read again.
+            if not self._unsaved:
+                break
+        if not stored.error and stored != self.marks:
+            self.marks = stored
+            self.on_marks()
+
+    async def save_before_exit(self) -> None:
+        """Before exit, wait for prompts that are being sent, and save drafts and agent marks such as pins."""
+        await self.drafts.save_all()
+        if self._saving is not None:
+            await self._saving
+
+
+class MachineState:
+    """One machine in a dashboard: the connection to its engine, its agents and its clock."""
+
+    def __init__(self, dashboard: DashboardState, name: str, client: EngineClient) -> None:
+        self.dashboard = dashboard
+        self.name = name
+        """The name under which the user added it; empty for the machine that runs the dashboard."""
+        self.client = client
+        self.answered: dict[str, GivenAnswer] = {}
+        """The blocked agents that the user has answered, by agent id."""
+        self.outage: MachineOutage | None = None
+        """Set while there is no connection to this machine."""
+        self._overview_cache = OverviewCache(name)
+
+    def open(self, screen: SharedScreen, owner: str = "") -> AwaitMount:
+        """Open a screen for this machine. `owner` is the address whose threads or sent messages it shows."""
+        return self.dashboard.on_open(self, screen, owner)
+
+    def resolve_key(self, key: str) -> tuple[MachineState | None, str]:
+        """Split an agent list key into its machine's `MachineState` and the key without the machine prefix.
+
+        The state is None if that machine has been removed. Called on a remote machine's state, this always returns that
+        same state: a key from a remote machine is not trusted to refer to other machines.
+        """
+        machine, own_key = split_machine_and_key(key)
+        if not self.name:
+            return self.dashboard.machines.get(machine), own_key
+        if machine == self.name:
+            return self, own_key
+        return self, key
+
+    def prefix_title_with_machine(self, title: str) -> str:
+        """Return a dialog's title, preceded by the machine's name if this state belongs to a remote machine."""
+        return f"On {self.name}: {title}" if self.name else title
+
+    def prefix_key_with_machine(self, key: str) -> str:
+        """Prefix one of this machine's keys with the machine's name, as in the list of all machines' agents.
+
+        Keys of the local machine, and keys that already have the prefix, are returned unchanged.
+        """
+        if not self.name:
+            return key
+        _, own_key = self.resolve_key(key)
+        return prefix_key_with_machine(self.name, own_key)
+
+    @property
+    def fleet(self) -> Fleet:
+        return self.client.fleet
+
+    def now(self) -> float:
+        """Return the current time on this state's machine, which is used to show how old its agents' statuses are.
+
+        The time stands still while that machine is offline.
+        """
+        return self.outage.since_there if self.outage else self.client.now()
+
+    @property
+    def agents_on_this_machine(self) -> AgentListSnapshot:
+        """The agent list of this machine alone, in display order. Its keys do not start with the machine's name."""
+        return self._overview_cache.get_or_build_overview(self.fleet, self.dashboard.marks, self.now())
+
+    def get_agent_inputs_token(self, agent_id: str) -> object:
+        """Return an opaque value that callers compare to tell whether an agent's data has changed.
+
+        A change to the agent's git status alone does not change the value.
+        """
+        # The tokens are brought up to date together with the list.
+        self._overview_cache.get_or_build_overview(self.fleet, self.dashboard.marks, self.now())
+        return self._overview_cache.get_inputs_token(agent_id)
+
+    @property
+    def clock_lag_secs(self) -> int:
+        """How many seconds this machine's clock is behind that of the machine that runs the dashboard."""
+        return round(self.dashboard.now() - self.client.now())
+
+    @property
+    def unopened_message_count(self) -> int:
+        """The number of messages on this machine that the user has not opened."""
+        is_listed = self.dashboard.only_machine in {"", self.name}
+        return self.fleet.get_mail(self.fleet.operator).unseen_count if is_listed else 0
 
     def format_agent_names(self, keys: Iterable[str]) -> str:
         """Return the names of the list entries with these keys, sorted and separated by commas."""
@@ -321,7 +332,7 @@ class WindowState(_PerMachineState):
 
     def find_agent_list_entry(self, key: str | None) -> AgentListEntry | None:
         """Return the entry of the agent with this id, address or conversation key, or None if it is gone."""
-        state, own_key = self.split_key_into_machine_state_and_key(key or "")
+        state, own_key = self.resolve_key(key or "")
         if state is None or not own_key:
             return None
         entries = state.agents_on_this_machine.entries
@@ -346,60 +357,23 @@ class WindowState(_PerMachineState):
         key = self.prefix_key_with_machine(key)
         entry = self.find_agent_list_entry(key)
         if entry:
-            fleet = self.machine_state_for_entry(entry).fleet
-            key = labels.find_user_marks_key(fleet, entry.agent, self.marks, entry.machine)
+            fleet = self.dashboard.get_machine(entry).fleet
+            key = labels.find_user_marks_key(fleet, entry.agent, self.dashboard.marks, entry.machine)
             conversation = prefix_key_with_machine(entry.machine, entry.agent.conversation_key)
             is_stored_under_other_key = conversation not in {"", key}
             sets_a_mark = any(values.values())
             if is_stored_under_other_key and sets_a_mark:
                 values[CONVERSATION] = conversation
-        self.marks = self.marks.with_preferences(key, values)
-        self._unsaved.append(_UnsavedMarks(key, values))
-        self.on_marks()
-        self.sync_agent_marks_with_disk()
-
-    def sync_agent_marks_with_disk(self) -> None:
-        """In the background, save this window's marks on agents (such as pins) and load those of other windows."""
-        is_syncing = self._saving is not None and not self._saving.done()
-        if self.marks_file is not None and not is_syncing:
-            self._saving = asyncio.create_task(self._flush_and_reload_agent_marks(self.marks_file))
-
-    async def _flush_and_reload_agent_marks(self, file: UserPreferencesFile) -> None:
-        """Write the unsaved marks in order, then read the file. After an error, they stay queued for the next call."""
-        while True:
-            while self._unsaved:
-                if self.local_machine_state.fleet.role is EngineRole.READ_ONLY:
-                    return
-                oldest = self._unsaved[0]
-                error = await asyncio.to_thread(file.update_preferences, oldest.key, oldest.values)
-                if error:
-                    if error != self.marks.error:  # each sync tries again, so report an error only once
-                        self.marks = self.marks._replace(error=error)
-                        self.show_error(f"Not saved: {error}")
-                    return
-                del self._unsaved[0]
-            stored = await asyncio.to_thread(file.read)
-            # A mark that was set during the read is not in `stored`, so it is saved and the file is read again.
-            if not self._unsaved:
-                break
-        if not stored.error and stored != self.marks:
-            self.marks = stored
-            self.on_marks()
-
-    async def save_before_exit(self) -> None:
-        """Before exit, wait for prompts that are being sent, and save drafts and agent marks such as pins."""
-        await self.drafts.save_all()
-        if self._saving is not None:
-            await self._saving
+        self.dashboard.store_marks(key, values)
 
     def get_or_add_machine_draft(self, fresh: Draft) -> Draft:
         """Return the draft that this machine already has for the same recipient or reply (`slot`) as `fresh`.
 
         If there is none, store the new draft `fresh` and return it.
         """
-        if self.machine:
-            fresh.slot = prefix_key_with_machine(self.machine, fresh.slot or "new")
-        return self.drafts.get_or_add_draft(fresh)
+        if self.name:
+            fresh.slot = prefix_key_with_machine(self.name, fresh.slot or "new")
+        return self.dashboard.drafts.get_or_add_draft(fresh)
 
     async def mark_turn_seen(self, agent: AgentView) -> CommandOutcome:
         """Tell the engine that the user has seen an agent's result, if it has an unseen one."""
@@ -412,7 +386,7 @@ class WindowState(_PerMachineState):
 
     def record_user_answered_agent(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is registered and blocked."""
-        state, own_key = self.split_key_into_machine_state_and_key(key)
+        state, own_key = self.resolve_key(key)
         if state is None:
             return
         agent = get_roster(state.fleet).find(own_key)
@@ -420,7 +394,7 @@ class WindowState(_PerMachineState):
             status = agent.status(state.now())
             if status.reported is State.BLOCKED:
                 state.answered[agent.id] = GivenAnswer(status.statement, at=state.now())
-                self.on_answered(state.prefix_key_with_machine(agent.id))
+                self.dashboard.on_answered(state.prefix_key_with_machine(agent.id))
 
     def get_time_user_answered_agent(self, agent: AgentView) -> float | None:
         """Return the time at which the user answered a blocked agent.
@@ -436,12 +410,12 @@ class WindowState(_PerMachineState):
         """Show a command's result as the status message of the open screen. A remote result names its machine."""
         if not outcome.message:
             return
-        if self.machine and self.machine not in outcome.message:
+        if self.name and self.name not in outcome.message:
             outcome = CommandOutcome(outcome.succeeded, self.prefix_title_with_machine(outcome.message))
-        self.last_outcome = outcome
-        self.last_outcome_at = self.local_machine_time()
-        if self.on_outcome is not None:
-            self.on_outcome()
+        self.dashboard.last_outcome = outcome
+        self.dashboard.last_outcome_at = self.dashboard.now()
+        if self.dashboard.on_outcome is not None:
+            self.dashboard.on_outcome()
 
     def show_success(self, text: str) -> None:
         """Show a success message on the message line."""
@@ -478,44 +452,3 @@ class WindowState(_PerMachineState):
     def show_error(self, reason: str) -> None:
         """Show on the message line why an action did nothing."""
         self.show_command_result(CommandOutcome(succeeded=False, message=reason))
-
-    def current_status_message(self, *, in_list: bool, ignored: CommandOutcome | None = None) -> CommandOutcome | None:
-        """Return the status message to show: a recent result, an engine error, the merge queue or a setup hint.
-
-        `ignored` is a command result that the calling screen does not want to show.
-        """
-        if self.last_outcome is not None and self.last_outcome is not ignored:
-            age = self.local_machine_time() - self.last_outcome_at
-            if 0 <= age < MESSAGE_SECS:
-                return self.last_outcome
-        if self.fleet.service_failures:
-            return CommandOutcome.failure(self._describe_service_failures())
-        if self.key_warnings:
-            first, *rest = self.key_warnings
-            more = f" · {len(rest)} more: run sot-tui doctor" if rest else ""
-            return CommandOutcome(succeeded=False, message=first + more)
-        return self._find_status_message_for_list() if in_list else None
-
-    def _describe_service_failures(self) -> str:
-        """Describe the last of the engine's failed services, and count the others."""
-        *others, failure = self.fleet.service_failures
-        parts = [f"{failure.service}: {failure.message}"]
-        if failure.service in _SERVICE_ADVICE:
-            parts.append(_SERVICE_ADVICE[failure.service])
-        if others:
-            parts.append(f"{len(others)} more: {key_label_for('events')} lists them")
-        return " · ".join(parts)
-
-    def _find_status_message_for_list(self) -> CommandOutcome | None:
-        """Return a merge's status, why checks could not run or, until the user has run a command, the setup hint."""
-        for machine in self.machines.values():
-            status = format_merge_queue_status(machine.fleet, machine.now(), machine.find_agent_list_entry)
-            if status:
-                return status
-        unchecked = describe_unchecked_tasks(self.all_agents)
-        if unchecked:
-            return CommandOutcome(succeeded=False, message=unchecked)
-        is_hint_due = bool(self.setup_hints) and self.last_outcome is None
-        if is_hint_due and not self.has_no_agents:
-            return CommandOutcome(succeeded=True, message=self.setup_hint_text)
-        return None

@@ -11,7 +11,7 @@ from sot_tui.engine.client import MergePreviews, PlanTasks, PreviewMerges
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.values import State
 from sot_tui.screens.planned.plan_dialog import PlanDialog
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.briefing.test_reports import QUESTION, finish_with
 from tests.checks.test_check_pushes import push
 from tests.lifecycle.test_waits import ENTRY, read
@@ -50,7 +50,7 @@ def test_push_gives_the_headline_once(report, body):
 @pytest.mark.parametrize(("chosen", "tries", "words"), [(0, 2, "goes back once"), (1, 1, "waits for you")])
 async def test_plan_sends_a_failure_back_once_unless_the_user_has_chosen(chosen, tries, words):
     async with open_scene(make_scene()) as opened:
-        dialog = PlanDialog(opened.app.window_state, replace(REQUEST, tries=chosen), PLAN, may_be_one=False)
+        dialog = PlanDialog(opened.app.machine_state, replace(REQUEST, tries=chosen), PLAN, may_be_one=False)
         await opened.app.push_screen(dialog)
         await opened.until(lambda: words in opened.screen_text())
         assert dialog.request.tries == tries
@@ -60,7 +60,7 @@ async def test_plan_sends_a_failure_back_once_unless_the_user_has_chosen(chosen,
 async def test_plan_offers_the_check_only_if_the_engine_can_allow_it(can_allow):
     plan = replace(PLAN, can_allow_check=can_allow)
     async with open_scene(make_scene()) as opened:
-        await opened.app.push_screen(dialog := PlanDialog(opened.app.window_state, REQUEST, plan, may_be_one=False))
+        await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, REQUEST, plan, may_be_one=False))
         await press(opened)
         assert (EDITS_AND_CHECK in dialog._list_modes()) is can_allow
 
@@ -81,7 +81,7 @@ def test_question_that_hooks_have_recorded_is_listed_as_a_result():
     agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
     scene = make_scene()
     scene.show(finish_with(QUESTION, agents=agents))
-    line = WindowState(scene).find_agent_list_entry(read(scene.fleet)[0].id)
+    line = DashboardState(scene).local.find_agent_list_entry(read(scene.fleet)[0].id)
     assert (line.has_result, line.awaits_decision) == (True, True)
 
 
@@ -89,6 +89,6 @@ async def test_plan_shows_the_briefing_after_the_text():
     scene = make_scene()
     scene.answers[PlanTasks] = replace(PLAN, shown_text="Round tax", shown_briefing="Your user is away")
     async with open_scene(scene) as opened:
-        await opened.app.push_screen(PlanDialog(opened.app.window_state, REQUEST, PLAN, may_be_one=False))
+        await opened.app.push_screen(PlanDialog(opened.app.machine_state, REQUEST, PLAN, may_be_one=False))
         await press(opened, "t")
         await opened.until(lambda: "Your user is away" in opened.screen_text())

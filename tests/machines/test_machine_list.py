@@ -12,7 +12,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import SendPrompt
 from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
 from sot_tui.screens.machines import connections as connections_module, dialog as dialog_module
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from sot_tui.wire.machines import adding, ssh, stored
 from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
 from tests.machines.scripted_ssh import ATLAS, home, play, welcome
@@ -27,7 +27,7 @@ async def connections(monkeypatch):
     """A window's connections to one stored machine, which never connects."""
     monkeypatch.setattr(RemoteEngineClient, "start", lambda _: None)
     home = get_current_comm_home()
-    state = WindowState(Scene({}))
+    state = DashboardState(Scene({})).local
     stored.save_machine(home, os.environ, ATLAS)
     connections = connections_module.MachineConnections(state, home, os.environ, lambda: None)
     await connections.reload_machine_list()
@@ -56,11 +56,11 @@ async def test_machines_stay_and_the_error_is_reported_if_their_list_is_damaged(
     path = Path(stored.machines_file_path(os.environ))
     path.write_text("{")
     await connections.reload_machine_list()
-    assert connections.state.machine_list_error
-    assert connections.state.machines["atlas"].outage
+    assert connections.state.dashboard.machine_list_error
+    assert connections.state.dashboard.machines["atlas"].outage
     path.unlink()
     await connections.reload_machine_list()
-    assert list(connections.state.machines) == [""]
+    assert list(connections.state.dashboard.machines) == [""]
 
 
 @pytest.mark.parametrize(("ran", "good"), [(True, True), (True, False), (None, True)])

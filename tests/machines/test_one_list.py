@@ -19,7 +19,7 @@ pytestmark = pytest.mark.e2e
 async def dashboard(comm_home, *, only="", **local_agents):
     put_entries(comm_home, **local_agents)
     async with joined_dashboard(comm_home, (120, 30)) as opened:
-        state = opened.app.window_state
+        state = opened.app.machine_state
         connections = opened.app.nav.agents.connections = MachineConnections(
             state, get_current_comm_home(), os.environ, opened.app.post_fleet_changed, why_not_user=lambda *_: ""
         )
@@ -55,7 +55,7 @@ async def test_agents_with_one_address_on_two_machines_are_listed_apart_and_get_
         await opened.until(lambda: opened.lines.line_keys[:2] == ("@atlas/api", "api"), "the remote need comes first")
         await opened.until(lambda: "1 asks" in opened.widget_text("#top"))
         assert "api@atlas" in opened.screen_text()
-        tab = build_terminal_tab_title_and_status(opened.app.window_state)
+        tab = build_terminal_tab_title_and_status(opened.app.machine_state)
         assert (tab.title, tab.status.state) == ("sot box: 1 needs you, 1 working", "blocked")
         opened.nav.select("@atlas/api")
         await opened.pilot.press("r")
@@ -105,12 +105,12 @@ async def test_lost_machine_is_never_a_calm_and_takes_no_input_and_its_draft_is_
         assert "Nobody" not in opened.widget_text("#top")
         assert "nobody" not in opened.app.title
         assert " as of " in opened.line_of("@atlas/api")
-        assert build_terminal_tab_title_and_status(opened.app.window_state).status.state != "idle"
+        assert build_terminal_tab_title_and_status(opened.app.machine_state).status.state != "idle"
         await opened.pilot.press("x")
         await opened.until(lambda: "Nothing was sent" in opened.widget_text("#message"), "the refusal")
         assert opened.app.screen is opened.nav
 
-        drafts = opened.app.window_state.drafts
+        drafts = opened.app.dashboard.drafts
         await opened.until(lambda: drafts.list_unsent()[0].stored, "it is on this machine's disk")
         atlas.reconnect()
         await opened.until(lambda: "offline" not in opened.widget_text("#top"), "it reconnects by itself")
@@ -162,7 +162,7 @@ async def test_key_from_another_machine_never_resolves_to_a_third_one(comm_home,
     other_machines.add("borg")
     async with dashboard(comm_home, api={"state": "working"}) as opened:
         await opened.until(lambda: "@atlas/api" in opened.lines.line_keys)
-        borg = opened.app.window_state.machines["borg"]
+        borg = opened.app.dashboard.machines["borg"]
         assert borg.find_agent_list_entry("@atlas/api") is None
         assert borg.find_agent_list_entry("api") is None
         assert borg.prefix_key_with_machine("@atlas/api") == "@borg/@atlas/api"

@@ -44,7 +44,7 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
         await opened.until(lambda: opened.app.screen is opened.nav)
         await opened.pilot.press("L")
         await opened.until(lambda: "api@atlas  Merged work into main" in opened.screen_text())
-        merges = opened.app.window_state.machines["atlas"].fleet.merges
+        merges = opened.app.dashboard.machines["atlas"].fleet.merges
         assert ([merge.state for merge in merges.values()], dict(opened.fleet.merges)) == ([MergeState.MERGED], {})
     assert await asyncio.to_thread(shell, atlas, "git show main:feature") == "1\n"
 

@@ -26,7 +26,7 @@ async def sees(opened, words):
 
 
 async def connected(opened):
-    machines = opened.app.window_state.machines
+    machines = opened.app.dashboard.machines
     await opened.until(lambda: "atlas" in machines and not machines["atlas"].outage, "the connection")
     return machines["atlas"]
 
@@ -105,7 +105,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
         await connected(opened)
         await opened.pilot.press("n")
         await sees(opened, "on this machine")
-        form = opened.app.window_state.form
+        form = opened.app.dashboard.form
         await opened.pilot.press(*"hi", "shift+tab", "shift+tab", "right")
         await sees(opened, "○ pi")
         assert (form.task, form.folder) == ("hi", "~/")
@@ -122,7 +122,7 @@ async def test_start_form_completes_and_starts_on_the_chosen_machine_and_keeps_t
         assert starts()[0].startswith(f"{atlas.project} ")
         await opened.until(lambda: opened.nav.selection.selected_entry.machine == "atlas", "it is selected")
         assert not opened.fleet.rows
-        opened.app.window_state.machines["atlas"].show_error("Run sot-tui doctor")
+        opened.app.dashboard.machines["atlas"].show_error("Run sot-tui doctor")
         await sees(opened, "On atlas: Run sot-tui doctor")
         await opened.pilot.press("n")
         await sees(opened, "on atlas ·")
@@ -147,7 +147,7 @@ async def test_hooks_and_pushes_are_set_up_on_the_selected_agents_machine_only(c
     with ntfy.serving() as server:
         monkeypatch.setattr(set_up, "SERVER", server.url)
         async with dashboard(comm_home) as opened:
-            opened.app.window_state.home = get_current_comm_home()
+            opened.app.dashboard.home = get_current_comm_home()
             await opened.until(
                 lambda: "@atlas/api" in opened.lines.line_keys and "offline" not in opened.widget_text("#top")
             )

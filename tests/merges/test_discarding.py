@@ -116,7 +116,7 @@ async def test_x_offers_to_discard_a_worktree_that_nothing_would_keep(project, c
     project.git("worktree", "lock", str(project.tree("a")))
     async with joined_dashboard(comm_home, reads_git=True) as opened:
         opened.nav.select("a")
-        await opened.until(lambda: opened.app.window_state.fleet.git)
+        await opened.until(lambda: opened.app.machine_state.fleet.git)
         await press("x", "Not possible: git has it locked")
         assert "Discard (D)" not in opened.screen_text()
         project.git("worktree", "unlock", str(project.tree("a")))
@@ -126,7 +126,7 @@ async def test_x_offers_to_discard_a_worktree_that_nothing_would_keep(project, c
         await press("x", "1 ignored path for good: notes.o.")
         await press(key, "Discarded wt/a")
         await opened.until(lambda: "a" not in opened.fleet.registry_entries)
-        message = opened.app.window_state.last_outcome.message
+        message = opened.app.dashboard.last_outcome.message
     assert is_gone(project)
     assert restore(project, message) == (["?? new"], {"new": "untracked\n"})
 

@@ -60,7 +60,7 @@ async def test_y_that_meets_the_plan_as_it_appears_must_be_pressed_again(monkeyp
     scene.answers[PreviewMerges] = plan
     monkeypatch.setattr(yes_no, "REACTION_SECS", 3600.0)
     async with open_scene(scene, (80, 24)) as opened:
-        await opened.app.push_screen(MergeDialog(opened.app.window_state, "row:shop-wt-ledger"))
+        await opened.app.push_screen(MergeDialog(opened.app.machine_state, "row:shop-wt-ledger"))
         await sees(opened, "Trying the merge")
         await opened.pilot.press("y")
         is_planned.set()
@@ -120,7 +120,7 @@ async def test_landing_of_several_also_cleans_up_an_accepted_task_that_changed_n
     accepted = Decision(accepted_version="report", version="report", decided_at=NOW, read_at=NOW)
     scene.show(scene.fleet._replace(checks=checks, started_tasks=started, decisions={"task:report": accepted}))
     async with open_scene(scene, (80, 24)) as opened:
-        await opened.app.push_screen(MergeDialog(opened.app.window_state, "row:shop-wt-ledger", "row:shop-wt-search"))
+        await opened.app.push_screen(MergeDialog(opened.app.machine_state, "row:shop-wt-ledger", "row:shop-wt-search"))
         await sees(opened, "Merge 2 tasks into main?", "1 has nothing to merge", "removes 3 worktrees")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: scene.commands_of_type(QueueMerges))

@@ -75,7 +75,7 @@ async def test_only_the_passing_check_merges_after_a_cancelled_and_a_failed_one(
         await opened.until(lambda: "Cancel (n) Yes, squash (y)" in " ".join(opened.screen_text().split()))
         await opened.pilot.press("ctrl+s")
         await closed()
-        assert opened.app.window_state.last_outcome.message.startswith("Squashed wt/a into main")
+        assert opened.app.dashboard.last_outcome.message.startswith("Squashed wt/a into main")
 
 
 async def test_kept_agent_is_listed_as_merged_but_a_new_one_is_not(project, comm_home):

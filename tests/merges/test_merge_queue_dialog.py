@@ -88,7 +88,7 @@ async def test_running_check_shows_its_output_leaves_the_list_usable_and_can_be_
         assert opened.app.focused.id == "merges-output"
         await opened.pilot.press("escape")
         await sees(opened, "Merging into main", "merging")
-        assert not opened.app.window_state.marked
+        assert not opened.app.dashboard.marked
         await opened.pilot.press("M", "X")
         await opened.until(lambda: states(opened) == [MergeState.CANCELLED] * 2)
         await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
@@ -195,7 +195,7 @@ async def test_cursor_stays_on_the_only_failure_after_it_is_handed_back(project,
 
 async def test_dialog_does_not_show_a_message_from_before_it_opened(comm_home):
     async with joined_dashboard(comm_home, (80, 24)) as opened:
-        state = opened.app.window_state
+        state = opened.app.machine_state
         state.show_success("Answered shop")
         await opened.pilot.press("L")
         await sees(opened, "Merge queue")

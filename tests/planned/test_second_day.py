@@ -38,7 +38,7 @@ async def test_lines_of_an_earlier_plan_fold_into_one_that_can_be_opened(plan, k
     scene.answers[PlanTasks] = shown
     async with open_scene(scene, (80, 24)) as opened:
         request = replace(REQUEST, source=source)
-        await opened.app.push_screen(PlanDialog(opened.app.window_state, request, shown, may_be_one=False))
+        await opened.app.push_screen(PlanDialog(opened.app.machine_state, request, shown, may_be_one=False))
         await opened.until(lambda: "from earlier plans: 2 planned" in opened.screen_text())
         assert "1 Add refunds" in opened.screen_text()
         assert "Let coupons" not in opened.screen_text()

@@ -129,7 +129,7 @@ async def test_small_window_shows_the_tasks_first_and_keys_choose_sandbox_and_ag
     scene.answers[PlanTasks] = shown
     async with open_scene(scene, (80, 24)) as opened:
         request = replace(REQUEST, source=LIST)
-        await opened.app.push_screen(dialog := PlanDialog(opened.app.window_state, request, shown, may_be_one=False))
+        await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, request, shown, may_be_one=False))
         await opened.until(lambda: "Task number 9" in opened.screen_text())
         for text in ("Claude Code", "Task number 1 ", "2 warnings", "It asks. Press s to use its sandbox"):
             assert text in opened.screen_text()
@@ -148,7 +148,7 @@ async def test_plan_names_no_wait_for_a_place_and_settles_a_dependency_by_runnin
     request = replace(REQUEST, source=source)
     shown = await plan(tasks=(), source=source, preview=True)
     async with open_scene(scene, (120, 40)) as opened:
-        await opened.app.push_screen(dialog := PlanDialog(opened.app.window_state, request, shown, may_be_one=False))
+        await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, request, shown, may_be_one=False))
         await opened.until(lambda: "depends on other work" in opened.screen_text())
         assert "in turn" not in opened.widget_text("#plan-head") + "".join(dialog._waits.values())
         assert "d nested items" in opened.screen_text()

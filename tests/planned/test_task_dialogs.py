@@ -34,7 +34,7 @@ from sot_tui.screens.planned import from_form, plan_dialog, task_actions, trust
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
 from sot_tui.screens.reviews.review_request import request_or_cancel_review
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.planned.stand_ins import NOW, make_task
 from tests.support.screens.night import Night, find_folder
 from tests.support.screens.pilot import patient_pilot
@@ -66,7 +66,7 @@ class Screen:
         self.answers = list(answers)
         self.dialogs = []
         self.is_open = True
-        self.window_state = WindowState(self.scene)
+        self.machine_state = DashboardState(self.scene).local
 
     async def push_screen_and_await_result(self, dialog):
         self.dialogs.append(dialog)
@@ -80,7 +80,7 @@ class Screen:
 )
 async def test_task_is_removed_or_started_only_after_its_cost_was_confirmed(action, task, command, fact, choice):
     screen = Screen(choice)
-    await task_actions.run_action(screen, action, [screen.window_state.find_agent_list_entry(task.id)])
+    await task_actions.run_action(screen, action, [screen.machine_state.find_agent_list_entry(task.id)])
     assert (len(screen.scene.commands_of_type(command)), fact in screen.dialogs[0]._lines[-1][1]) == (choice, True)
     assert screen.dialogs[0]._focus_confirm is (action != "end")
 
@@ -98,7 +98,7 @@ async def test_task_is_removed_or_started_only_after_its_cost_was_confirmed(acti
 async def test_review_is_requested_or_stopped_only_when_confirmed(is_running, agents, answers, commands):
     screen = Screen(*answers)
     scene = screen.scene
-    state = screen.window_state
+    state = screen.machine_state
     scene.answers[ListFolders] = replace(FolderSuggestions(), agents=agents)
     scene.show(scene.fleet._replace(reviews={find_folder("tax"): AgentReview(state=RUNNING * is_running)}))
     await request_or_cancel_review(screen, state, state.find_agent_list_entry(AGENT))
@@ -168,28 +168,28 @@ async def test_plan_is_stored_as_it_was_shown_and_only_after_the_agents_question
     plan = replace(UNTRUSTED, message="Hm\x1b", reading=reading, warnings=(PlanWarning(TRUST, "It asks\x1b"),))
     monkeypatch.setattr(plan_dialog, "ask_for_trust", lambda *_: asyncio.sleep(0, ""))
     async with open_scene(scene, (60, 20)) as opened:
-        state = opened.app.window_state
+        state = opened.app.machine_state
         request = replace(REQUEST, source=TaskList(path="TODO.md"))
         await opened.app.push_screen(dialog := PlanDialog(state, request, plan, may_be_one=True))
         await opened.pilot.pause()
         drawn = [span.text for key in "123" for span in dialog._paint(key, 60, False)]
         assert "\x1b" not in "".join(drawn) + opened.widget_text("#plan-notes")
-        state.form = "the user's text"
+        state.dashboard.form = "the user's text"
         scene.answers[PlanTasks] = TaskPlan(False, "no answer")
         assert await confirm() == []
         assert "Plan 1 task" in opened.widget_text("#plan-head")
         (stored,) = await confirm()
-        assert (stored.source.text, stored.time_limit, state.form) == ("- Round tax", 3600, "the user's text")
+        assert (stored.source.text, stored.time_limit, state.dashboard.form) == ("- Round tax", 3600, "the user's text")
         assert "Not planned: no answer" in opened.widget_text("#plan-notes")
         scene.answers[PlanTasks] = PLAN
         await confirm()
-        assert (state.form, dialog.is_open) == (None, False)
+        assert (state.dashboard.form, dialog.is_open) == (None, False)
 
 
 @pytest.mark.parametrize(("is_set", "limit"), [(True, 0), (False, 3600)])
 async def test_plan_proposes_a_time_limit_only_if_the_user_has_set_none(is_set, limit):
     async with open_scene(make_scene()) as opened:
-        dialog = PlanDialog(opened.app.window_state, REQUEST, replace(PLAN, is_time_limit_set=is_set), may_be_one=True)
+        dialog = PlanDialog(opened.app.machine_state, REQUEST, replace(PLAN, is_time_limit_set=is_set), may_be_one=True)
         await opened.app.push_screen(dialog)
         await opened.pilot.pause()
         assert dialog.request.time_limit == limit
@@ -199,7 +199,7 @@ async def test_plan_keeps_its_buttons_in_sight_when_the_window_shrinks():
     reading = ListReport(TaskList(), tuple(ListLine(number, "Round") for number in range(1, 21)))
     async with open_scene(make_scene(), (120, 40)) as opened:
         plan = replace(PLAN, reading=reading)
-        await opened.app.push_screen(PlanDialog(opened.app.window_state, REQUEST, plan, may_be_one=False))
+        await opened.app.push_screen(PlanDialog(opened.app.machine_state, REQUEST, plan, may_be_one=False))
         await opened.pilot.pause()
         await opened.pilot.resize_terminal(80, 24)
         button = opened.app.screen.query_one("#plan-confirm")
@@ -221,7 +221,7 @@ async def test_edit_is_a_draft_until_the_engine_has_stored_it():
     drafts = []
     scene.answers[ChangeTask] = refuse
     async with open_scene(scene, (60, 20)) as opened:
-        await opened.app.push_screen(dialog := EditTaskDialog(opened.app.window_state, SECOND._replace(text="b\x1b")))
+        await opened.app.push_screen(dialog := EditTaskDialog(opened.app.machine_state, SECOND._replace(text="b\x1b")))
         dialog._box.field.insert("!", dialog._box.field.document.end)
         assert (await save("after shop/a"), drafts, dialog.is_open) == ([None], ["b␛!"], True)
         assert (await save("soon"), "Not saved" in opened.screen_text()) == ([None], True)
@@ -231,7 +231,7 @@ async def test_edit_is_a_draft_until_the_engine_has_stored_it():
         await opened.until(lambda: not dialog.is_attached)
         await opened.until(lambda: [draft.text for draft in scene.drafts.values()] == ["b␛!?"])
         del scene.answers[ChangeTask]
-        await opened.app.push_screen(dialog := EditTaskDialog(opened.app.window_state, SECOND))
+        await opened.app.push_screen(dialog := EditTaskDialog(opened.app.machine_state, SECOND))
         await save("now")
         assert (scene.drafts, dialog.is_open) == ({}, False)
 
@@ -246,7 +246,7 @@ async def test_failure_goes_to_its_agent_only_while_it_is_current_and_no_try_is_
     scene.answers[ReadCheckOutput] = CheckOutput("make test", "The check failed", ("FAILED",), "Fix it")
     scene.answers[SendPrompt] = SendPromptResult(False, "no answer")
     async with open_scene(scene, (60, 20)) as opened:
-        await opened.app.push_screen(dialog := CheckDialog(opened.app.window_state, AGENT))
+        await opened.app.push_screen(dialog := CheckDialog(opened.app.machine_state, AGENT))
         await opened.pilot.pause()
         await dialog.action_act("reply")
         await opened.pilot.pause()

@@ -16,7 +16,7 @@ from sot_tui.screens.planned import wording
 from sot_tui.screens.results import exchanges
 from sot_tui.screens.results.view import TaskResultView
 from sot_tui.screens.reviews import status_text
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.planned.stand_ins import make_task
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import FAILURE, Night, find_folder
@@ -33,7 +33,7 @@ def open_window(activity, check=(), git=()):
     checks = {AGENT: fleet.checks[AGENT]._replace(**dict(check))}
     statuses = {FOLDER: fleet.git[FOLDER]._replace(**dict(git))}
     scene.show(fleet._replace(checks=checks, git=statuses))
-    state = WindowState(scene)
+    state = DashboardState(scene).local
     return state, state.find_agent_list_entry(AGENT)
 
 
@@ -114,5 +114,5 @@ async def test_first_words_of_a_very_long_turn_are_not_shown_as_its_answer():
 def test_summary_keeps_the_night_beside_an_overlapping_or_empty_pause(night_ended, pause_began):
     state, _ = open_window("! Done")
     state.client.show(state.fleet._replace(absence=(night := Absence(NOW - 34500, night_ended))))
-    state.pauses.note_input(pause_began)
+    state.dashboard.pauses.note_input(pause_began)
     assert summary.find_absence(state) == night

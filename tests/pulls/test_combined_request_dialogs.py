@@ -35,7 +35,7 @@ async def plan_both(opened):
 
 
 def list_phases(opened):
-    lines = map(opened.app.window_state.find_agent_list_entry, "ab")
+    lines = map(opened.app.machine_state.find_agent_list_entry, "ab")
     return [line.task_status and line.task_status.phase for line in lines]
 
 

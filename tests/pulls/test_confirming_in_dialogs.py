@@ -59,7 +59,7 @@ def hold(scene, kind):
 
 async def show(opened, kind, *args, when="confirm"):
     """Open a dialog, and wait until its text is shown and the action `when` is available."""
-    dialog = kind(opened.app.window_state, "shop-box", *args)
+    dialog = kind(opened.app.machine_state, "shop-box", *args)
     await opened.app.push_screen(dialog)
     await opened.until(lambda: not dialog.explain_why_action_unavailable(when))
     await opened.until(lambda: when == "reload" or dialog.query_one(MustReadTextView).children[0].size.height)
@@ -108,7 +108,7 @@ async def test_step_runs_once_after_the_whole_plan_was_shown_and_a_failure_keeps
         assert dialog.query_one("#pull-title").value == "Mine"
         await assert_unread(opened, dialog.query_one(MustReadTextView))
         scene.show(scene.fleet._replace(registry_entries={}, rows={}))
-        await opened.until(lambda: opened.app.window_state.find_agent_list_entry("shop-box") is None)
+        await opened.until(lambda: opened.app.machine_state.find_agent_list_entry("shop-box") is None)
         dialog.action_confirm()
         await opened.until(lambda: jobs.AGENT_GONE in opened.screen_text())
 
@@ -133,14 +133,14 @@ async def test_closing_the_dialog_cancels_its_job_and_a_local_merge_is_never_a_s
             await opened.pilot.pause()
             await opened.until(lambda: scene.commands_of_type(CancelPullRequestJob))
             replies.put_nowait(SotError(reason := f"Lost {has_started}"))
-            await opened.until(lambda reason=reason: reason in str(opened.app.window_state.last_outcome))
+            await opened.until(lambda reason=reason: reason in str(opened.app.dashboard.last_outcome))
         scene.answers[PlanNextPullRequestStep] = PullRequestJobProgress(
             done=True, succeeded=False, cause=NO_GITHUB_REMOTE
         )
         await show(opened, PullRequestDialog, "", lambda: merges.append(1), when="reload")
         assert merges == []
         scene.answers[ReadPullRequestFeedback] = PullRequestJobProgress.failure("No")
-        await opened.app.push_screen(dialog := PullRequestFeedbackDialog(opened.app.window_state, "shop-box"))
+        await opened.app.push_screen(dialog := PullRequestFeedbackDialog(opened.app.machine_state, "shop-box"))
         await opened.until(lambda: dialog.explain_why_action_unavailable("confirm") == "There is no feedback")
 
 

@@ -29,8 +29,10 @@ class Dashboard:
         while self.opened.app.screen is dialog and not dialog.explain_why_action_unavailable("confirm"):
             pages.append(self.text())
             await self.press("ctrl+s")
-        state = self.opened.app.window_state
-        await self.opened.until(lambda: state.last_outcome and outcome in state.last_outcome.message)
+        state = self.opened.app.machine_state
+        await self.opened.until(
+            lambda: state.dashboard.last_outcome and outcome in state.dashboard.last_outcome.message
+        )
         await self.opened.until(lambda: self.opened.app.screen is self.opened.nav)
         return pages
 

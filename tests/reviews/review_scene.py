@@ -16,7 +16,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.screens.reviews import comments as comments_module, diff_view, loading
 from sot_tui.screens.reviews.comments import ReviewComments
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from sot_tui.work.reviews.values import FileDiff, ReviewComment, ReviewDiff, ReviewedVersion
 from tests.support.screens.night import Night, find_folder
 from tests.support.simulated_engine import run_inline, settle
@@ -51,6 +51,6 @@ def list_saved(scene):
 @pytest.fixture
 async def review(monkeypatch):
     scene = make_scene(monkeypatch)
-    state = WindowState(scene)
+    state = DashboardState(scene).local
     yield SimpleNamespace(scene=scene, state=state, comments=ReviewComments(state, FOLDER))
     await settle()

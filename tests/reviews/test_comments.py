@@ -28,7 +28,7 @@ async def test_comment_that_fails_to_save_is_reported_and_saved_on_leaving(revie
     review.scene.answers[SaveReviewComment] = CommandOutcome(False, "the disk is full")
     review.comments.save_comment(OWN)
     await settle()
-    assert "Not saved: the disk is full" in review.state.last_outcome.message
+    assert "Not saved: the disk is full" in review.state.dashboard.last_outcome.message
     del review.scene.answers[SaveReviewComment]
     await review.comments.save_pending_comments()
     assert list_saved(review.scene) == [OWN, OWN]

@@ -49,7 +49,7 @@ class Screen:
     """Stands for the review's screen and its widgets around a real `DiffReloader`."""
 
     def __init__(self, review):
-        self.window_state = review.state
+        self.machine_state = review.state
         self.comments = review.comments
         self.scene = review.scene
         self.editor = self.diff = self
@@ -128,7 +128,7 @@ async def test_shown_diff_and_its_tab_stay_if_it_cannot_be_read_again(review):
     assert len(review.scene.commands_of_type(ReadDiff)) == 2
     screen.diffs.action_next_view()
     assert (await screen.wait(), screen.loader.range) == ("tax", DiffRange.SINCE_SEEN)
-    assert "could not be read: no answer" in review.state.last_outcome.message
+    assert "could not be read: no answer" in review.state.dashboard.last_outcome.message
 
 
 async def test_review_that_can_read_nothing_says_so_and_marks_nothing_as_seen(review):
@@ -138,7 +138,7 @@ async def test_review_that_can_read_nothing_says_so_and_marks_nothing_as_seen(re
     }
     screen = await Screen(review).open()
     assert ("could not be read" in screen.diffs.shown.diff.note, screen.seen) == (True, [])
-    assert "Comments could not be read" in review.state.last_outcome.message
+    assert "Comments could not be read" in review.state.dashboard.last_outcome.message
 
 
 @pytest.mark.parametrize(("role", "writes"), [(EngineRole.HOST, 1), (EngineRole.READ_ONLY, 0)])

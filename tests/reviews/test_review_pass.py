@@ -18,15 +18,17 @@ from tests.support.screens.real_engine import joined_dashboard, put_entries
 @asynccontextmanager
 async def open_tasks(comm_home, count):
     async with joined_dashboard(comm_home, (120, 40), reads_git=True) as opened:
-        state = opened.app.window_state
-        state.marks_file = UserPreferencesFile(opened.home, os.environ)
-        state.sync_agent_marks_with_disk()
-        await opened.until(lambda: sum(line.has_result for line in state.all_agents.entries.values()) == count)
+        state = opened.app.machine_state
+        state.dashboard.marks_file = UserPreferencesFile(opened.home, os.environ)
+        state.dashboard.sync_agent_marks_with_disk()
+        await opened.until(
+            lambda: sum(line.has_result for line in state.dashboard.all_agents.entries.values()) == count
+        )
         yield opened
 
 
 def list_accepted(opened):
-    return [line.name for line in accepted.list_accepted(opened.app.window_state)]
+    return [line.name for line in accepted.list_accepted(opened.app.dashboard)]
 
 
 @pytest.mark.slow
@@ -55,7 +57,7 @@ async def test_acceptance_of_tasks_survives_a_restart_and_lapses_with_a_change(c
             await opened.pilot.press(key)
             await wait_for_texts(opened, *texts)
         await opened.pilot.press("escape", "escape")
-        await opened.until(lambda: len(opened.fleet.decisions) == 2 and not opened.app.window_state.marks.by_key)
+        await opened.until(lambda: len(opened.fleet.decisions) == 2 and not opened.app.dashboard.marks.by_key)
         assert (list_accepted(opened), opened.nav.selection.marked_entries) == (["a", "c"], [])
     async with open_tasks(comm_home, 3) as opened:
         await opened.until(lambda: list_accepted(opened) == ["a", "c"])

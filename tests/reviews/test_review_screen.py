@@ -78,12 +78,12 @@ async def test_comment_is_kept_if_the_window_closes_or_the_send_fails(comm_home,
     kept.with_name("1.json").write_text("{")
     async with open_review(comm_home, repo) as opened:
         await wait_for_texts(opened, "No new changes since you last looked", "line 20 · Draft", "Why")
-        assert "1.json" in opened.app.window_state.last_outcome.message
+        assert "1.json" in opened.app.dashboard.last_outcome.message
         put_entries(comm_home, shop={"root": str(repo), "last_seen": "2020-01-01T00:00:00Z"})
         await opened.pilot.press("tab")
         await wait_for_texts(opened, "line 20 · Draft")
         await opened.pilot.press("j", "c", "ctrl+s")
-        await opened.until(lambda: "Your comments are kept" in opened.app.window_state.last_outcome.message)
+        await opened.until(lambda: "Your comments are kept" in opened.app.dashboard.last_outcome.message)
         await wait_for_texts(opened, "line 20 · Not sent yet")
         await opened.app.screen.open_task.comments.save_pending_comments()
         await opened.pilot.press("M")
@@ -104,7 +104,7 @@ async def test_clicks_open_folds_and_a_long_file_is_shown_to_its_end(comm_home, 
         await opened.pilot.click("#changes-views", offset=(opened.widget_text("#changes-views").index("Not") + 2, 0))
         await wait_for_texts(opened, "Everything is committed")
         await opened.pilot.press("c", "o", "enter", "V", "D", "]")
-        assert opened.app.window_state.last_outcome.message == "There are no changes here"
+        assert opened.app.dashboard.last_outcome.message == "There are no changes here"
 
 
 async def test_git_status_is_read_at_a_turn_end_a_git_change_or_a_selection(comm_home, repo):
@@ -170,8 +170,8 @@ async def test_screen_works_for_an_agent_on_another_machine_and_survives_an_outa
     put_entries(comm_home, shop={"root": str(repo), "state": "idle"})
     async with joined_dashboard(comm_home, (120, 40)) as opened:
         client = JsonClient(opened.engine)
-        window = opened.app.window_state
-        line = window.add_machine("atlas", client).find_agent_list_entry("shop")
+        window = opened.app.machine_state
+        line = window.dashboard.add_machine("atlas", client).find_agent_list_entry("shop")
         screen = ChangesScreen(window, line, ReviewPass(window, list, lambda _: None, lambda *_: None))
         await opened.app.push_screen(screen)
         await wait_for_texts(opened, "twenty()")
@@ -193,7 +193,7 @@ async def test_screen_works_for_an_agent_on_another_machine_and_survives_an_outa
 class ScriptedReview:
     def __init__(self, opened):
         self.opened = opened
-        self.state = opened.app.window_state
+        self.state = opened.app.machine_state
         self.scene = opened.engine
         self.screen = ChangesScreen(
             self.state, self.line, ReviewPass(self.state, lambda: [AGENT], lambda _: None, lambda *_: None)
@@ -209,10 +209,10 @@ class ScriptedReview:
 
     async def act(self, name):
         """Run an action, and return the message that it leaves."""
-        self.state.last_outcome = None
+        self.state.dashboard.last_outcome = None
         await self.screen.action_act(name)
         await self.opened.pilot.pause()
-        return self.state.last_outcome.message if self.state.last_outcome else ""
+        return self.state.dashboard.last_outcome.message if self.state.dashboard.last_outcome else ""
 
     async def show(self, **fields):
         self.scene.show(self.scene.fleet._replace(**fields))
@@ -265,7 +265,10 @@ async def test_comments_are_saved_as_they_are_typed_deleted_only_when_confirmed_
         scene.commands.clear()
         await review.act("send")
         assert scene.commands_of_type(MarkChangesReviewed), "the next look shows what the comments have changed"
-        assert (await review.act("send"), accepted.list_accepted(review.state)) == ("Your comments are being sent", [])
+        assert (await review.act("send"), accepted.list_accepted(review.state.dashboard)) == (
+            "Your comments are being sent",
+            [],
+        )
         may_answer.set()
         await screen.open_task.comments.send_task
         assert (await review.act("send")).startswith("No comment is ready")
@@ -339,14 +342,14 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         await review.act("open_editor")
         assert {command.version.tree for command in scene.commands_of_type(MarkChangesReviewed)} == {"tax"}
 
-        review.state.marked.add(review.line.identity)
+        review.state.dashboard.marked.add(review.line.identity)
         await review.act("accept_task")
-        assert (review.line.mark.accepted, review.state.marked) == ("second", set())
+        assert (review.line.mark.accepted, review.state.dashboard.marked) == ("second", set())
         monkeypatch.setattr(availability, "can_write_to", lambda _: False)
         assert "cannot get messages" in await review.act("send")
-        review.state.machine = "atlas"
+        review.state.name = "atlas"
         assert "is on atlas" in screen.explain_why_action_unavailable("open_editor")
-        review.state.machine = ""
+        review.state.name = ""
         scene.answers[ReadDiff] = DiffResult(newer, error="bad object")
         await review.act("reload")
         assert "have not been read" in await review.act("accept_task")

@@ -217,7 +217,7 @@ async def test_unsent_comments_become_a_draft_when_another_worktree_takes_the_pa
         assert not opened.app.screen.open_task.comments.by_id
         (draft,) = (await opened.engine.run_command(LoadDrafts())).drafts
         assert draft.text == "1 comment on your changes.\n\na.py:1\n> +1\nDelete this file"
-        await opened.until(opened.app.window_state.drafts.list_unsent)
+        await opened.until(opened.app.dashboard.drafts.list_unsent)
 
 
 async def test_comments_end_with_a_removed_worktree_but_not_with_a_missing_disk(comm_home, repo):
@@ -228,8 +228,8 @@ async def test_comments_end_with_a_removed_worktree_but_not_with_a_missing_disk(
     assert not unmounted.is_worktree_removed()
     away.rename(repo)
     async with joined_dashboard(comm_home, reads_git=True) as opened:
-        await opened.until(opened.app.window_state.drafts.list_unsent)
-        assert [draft.about for draft in opened.app.window_state.drafts.list_unsent()] == ["Comments on a"]
+        await opened.until(opened.app.dashboard.drafts.list_unsent)
+        assert [draft.about for draft in opened.app.dashboard.drafts.list_unsent()] == ["Comments on a"]
     assert (len(removed.load_comments().comments), len(unmounted.load_comments().comments)) == (0, 2)
 
 

@@ -166,7 +166,7 @@ async def test_escape_clears_the_marks_and_keeps_what_they_accepted():
         await wait_for_texts(opened, "1 accepted", "Marked, and accepted")
         await press(opened, "escape")
         await wait_for_texts(opened, "stays accepted")
-        assert not opened.app.window_state.marked
+        assert not opened.app.dashboard.marked
         assert not scene.commands_of_type(ReopenTask)
         assert "1 accepted" in opened.widget_text("#top")
 

@@ -36,7 +36,7 @@ async def test_agent_is_tried_once_and_only_after_the_key():
     scene = make_scene()
     scene.answers |= {PlanTasks: preview, CountTrials: TrialCount(0)}
     async with open_scene(scene, (80, 24)) as opened:
-        await opened.app.push_screen(PlanDialog(opened.app.window_state, REQUEST, UNTRIED, may_be_one=False))
+        await opened.app.push_screen(PlanDialog(opened.app.machine_state, REQUEST, UNTRIED, may_be_one=False))
         await opened.until(lambda: scene.commands_of_type(PlanTasks))
         assert (scene.commands_of_type(PlanTasks)[0].try_base, count_trials()) == (True, 0)
         await press(opened, "s")
@@ -55,7 +55,7 @@ async def test_late_result_undoes_no_correction():
     scene = make_scene()
     scene.answers[PlanTasks] = preview
     async with open_scene(scene) as opened:
-        await opened.app.push_screen(dialog := PlanDialog(opened.app.window_state, REQUEST, UNTRIED, may_be_one=False))
+        await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, REQUEST, UNTRIED, may_be_one=False))
         await opened.until(lambda: scene.commands_of_type(PlanTasks))
         await press(opened, "w")
         is_ready.set()
@@ -69,7 +69,7 @@ async def test_one_key_checks_again_all_that_a_failing_base_has_held():
     held = {key: checks[key]._replace(state=CheckState.BASE_FAILS) for key in ("row:shop-wt-tax", "row:shop-wt-vat")}
     scene.show(scene.fleet._replace(checks=checks | held))
     async with open_scene(scene) as opened:
-        await opened.app.push_screen(dialog := CheckDialog(opened.app.window_state, "row:shop-wt-tax"))
+        await opened.app.push_screen(dialog := CheckDialog(opened.app.machine_state, "row:shop-wt-tax"))
         await dialog.action_act("reload")
         await opened.until(lambda: "Checking 2 tasks again" in opened.screen_text())
         assert [command.agent for command in scene.commands_of_type(RunCheck)] == list(held)

@@ -10,16 +10,16 @@ from sot_tui.screens.terminals import question as dialogs
 
 if TYPE_CHECKING:
     from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState
 
 PAUSE_SECS = 0.7
 """After a pause in typing this long, the user has noticed that the keys now go somewhere else."""
 NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
 
 
-def is_too_soon_to_answer(window_state: WindowState, shown_at: float) -> bool:
+def is_too_soon_to_answer(dashboard: DashboardState, shown_at: float) -> bool:
     """Return whether the latest key or click came before the user could have read a question shown at `shown_at`."""
-    return window_state.typed_at - window_state.screen_lag < shown_at + dialogs.READ_SECS
+    return dashboard.typed_at - dashboard.screen_lag < shown_at + dialogs.READ_SECS
 
 
 def explain_invalid_answer(question: AgentQuestion, key: str) -> str:

@@ -19,11 +19,11 @@ from sot_tui.screens.answers.questions import question_from_dialog
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 async def fetch_question(
-    window_state: WindowState, line: AgentListEntry, shown: AgentQuestion | None, *, whole: bool
+    machine_state: MachineState, line: AgentListEntry, shown: AgentQuestion | None, *, whole: bool
 ) -> AgentQuestion | CommandOutcome:
     """Return the question to answer, or the error to show. It is `shown`, unless that is missing or cut off.
 
@@ -34,7 +34,7 @@ async def fetch_question(
     row = line.agent.row
     if row is None:
         return make_too_late_to_answer_outcome(line)
-    dialog = await window_state.client.run_command(
+    dialog = await machine_state.client.run_command(
         ReadDialogInEnlargedTerminal(row.id) if whole else ReadTerminalDialog(row.id)
     )
     return (
@@ -44,16 +44,16 @@ async def fetch_question(
     )
 
 
-def is_question_still_open(window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> bool:
+def is_question_still_open(machine_state: MachineState, line: AgentListEntry, question: AgentQuestion) -> bool:
     """Return whether an agent's question is still unanswered and unchanged.
 
     If the question was read from the agent's terminal, this only checks that the agent is still blocked. The engine
     checks separately that the terminal still shows the same question.
     """
-    fleet = window_state.fleet
+    fleet = machine_state.fleet
     if not question.is_from_screen:
         return question.request in (*fleet.requests.values(), *fleet.get_mail(fleet.operator).questions)
-    current = window_state.find_agent_list_entry(line.agent.id)
+    current = machine_state.find_agent_list_entry(line.agent.id)
     return current is not None and current.state is State.BLOCKED
 
 
@@ -65,7 +65,11 @@ def make_too_late_to_answer_outcome(line: AgentListEntry) -> CommandOutcome:
 
 
 async def send_answer(
-    window_state: WindowState, line: AgentListEntry, question: AgentQuestion, keys: tuple[str, ...] = (), text: str = ""
+    machine_state: MachineState,
+    line: AgentListEntry,
+    question: AgentQuestion,
+    keys: tuple[str, ...] = (),
+    text: str = "",
 ) -> CommandOutcome:
     """Send the chosen keys or free text as the answer, unless the question has changed or closed.
 
@@ -73,15 +77,15 @@ async def send_answer(
     the terminal still shows the same one.
     """
     row = line.agent.row
-    if not is_question_still_open(window_state, line, question):
+    if not is_question_still_open(machine_state, line, question):
         return make_too_late_to_answer_outcome(line)
     try:
         if not question.is_from_screen:
-            outcome = await window_state.client.run_command(
+            outcome = await machine_state.client.run_command(
                 AnswerAgentRequest(question.request.id, tuple(map(int, keys)), text)
             )
         elif row:
-            outcome = await window_state.client.run_command(AnswerDialog(row.id, keys[0], question.request.lines))
+            outcome = await machine_state.client.run_command(AnswerDialog(row.id, keys[0], question.request.lines))
         else:
             return make_too_late_to_answer_outcome(line)
     except SotError as error:

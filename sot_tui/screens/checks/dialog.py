@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class CheckDialog(Dialog[bool]):
@@ -42,8 +42,8 @@ class CheckDialog(Dialog[bool]):
     AUTO_FOCUS = "#check-output"
     HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, window_state: WindowState, key: str) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, key: str) -> None:
+        super().__init__(machine_state)
         self._key = key
         self._viewer = TextViewer(id="check-output")
         self._output = CheckOutput()
@@ -55,16 +55,16 @@ class CheckDialog(Dialog[bool]):
             yield show.SanitizedTextWidget(id="check-title")
             yield show.SanitizedTextWidget(id="check-facts")
             yield self._viewer
-            yield StatusMessageLine(self.window_state)
+            yield StatusMessageLine(self.machine_state)
             yield KeyHintLine(KeyContext.CHECK)
 
     @property
     def _check(self) -> WorkCheck | None:
-        line = self.window_state.find_agent_list_entry(self._key)
-        return get_check_to_show(line.agent, self.window_state.now()) if line else None
+        line = self.machine_state.find_agent_list_entry(self._key)
+        return get_check_to_show(line.agent, self.machine_state.now()) if line else None
 
     def refresh_on_clock_tick(self) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         check = self._check
         # A running check keeps writing, so its output is fetched again on every tick.
         is_outdated = check and (check != self._output_of or check.state is CheckState.CHECKING)
@@ -76,14 +76,14 @@ class CheckDialog(Dialog[bool]):
 
     @work(group="check output", exit_on_error=False)
     async def _fetch_output(self, agent: str, check: WorkCheck | None) -> None:
-        self._output = await self.window_state.client.run_command(ReadCheckOutput(agent))
+        self._output = await self.machine_state.client.run_command(ReadCheckOutput(agent))
         self._output_of = None if self._output.error else check
         self._show()
 
     def _show(self) -> None:
         if not self._viewer.is_attached:
             return
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         check = self._check
         # The output of an earlier check is not shown as that of the current one.
         output = self._output if check == self._output_of or self._output.error else CheckOutput()
@@ -118,15 +118,15 @@ class CheckDialog(Dialog[bool]):
             return "Another try is on its way to the agent"
         if name == "reply":
             has_prompt = check == self._output_of and bool(self._output.fix_prompt)
-            return follow_up.explain_why_fix_cannot_be_requested(self.window_state, self._key, has_prompt=has_prompt)
+            return follow_up.explain_why_fix_cannot_be_requested(self.machine_state, self._key, has_prompt=has_prompt)
         return "It has no tries left" if name == "end" and not (check and check.has_tries_left) else ""
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line is None or self._output_of is None:
             return
-        is_sent = await send_failure(self.window_state, line, self._output_of, self._output.fix_prompt)
+        is_sent = await send_failure(self.machine_state, line, self._output_of, self._output.fix_prompt)
         if is_sent and self.is_active:
             self.dismiss(result=True)
 
@@ -138,13 +138,13 @@ class CheckDialog(Dialog[bool]):
             self._send(RunCheck)
 
     def _list_held_tasks(self) -> list[str]:
-        return list_held_by_same_cause(self.window_state.fleet, self._check)
+        return list_held_by_same_cause(self.machine_state.fleet, self._check)
 
     @work(group=OPENING, exit_on_error=False)
     async def _check_again(self, agents: list[str]) -> None:
-        outcomes = [await self.window_state.client.run_command(RunCheck(agent)) for agent in agents]
+        outcomes = [await self.machine_state.client.run_command(RunCheck(agent)) for agent in agents]
         begun = CommandOutcome(succeeded=True, message=f"Checking {len(agents)} tasks again")
-        self.window_state.show_command_result(next((outcome for outcome in outcomes if not outcome.succeeded), begun))
+        self.machine_state.show_command_result(next((outcome for outcome in outcomes if not outcome.succeeded), begun))
 
     def action_untested(self) -> None:
         self._send(lambda agent: RunCheck(agent, find_untested=True))
@@ -154,15 +154,15 @@ class CheckDialog(Dialog[bool]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _send(self, command: Callable[[str], RunCheck | StopTries]) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line:
-            self.window_state.show_command_result(await self.window_state.client.run_command(command(line.agent.id)))
+            self.machine_state.show_command_result(await self.machine_state.client.run_command(command(line.agent.id)))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line:
-            await open_project_dialog(self, self.window_state, line.agent.work_folder)
+            await open_project_dialog(self, self.machine_state, line.agent.work_folder)
 
 
 def _describe_result(check: WorkCheck | None, task: TaskStatus | None, output: CheckOutput) -> str:

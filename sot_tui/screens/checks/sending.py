@@ -10,10 +10,10 @@ from sot_tui.screens.prompts.sending import start_sending, wait_until_queued
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
-async def send_failure(machine: WindowState, line: AgentListEntry, check: WorkCheck, prompt: str) -> bool:
+async def send_failure(machine: MachineState, line: AgentListEntry, check: WorkCheck, prompt: str) -> bool:
     """Send the prompt about a failed check, and return whether it is on its way. The status line gets the outcome."""
     source = f"check-{check.commit[:12]}-{check.result_stamp:.0f}"
 

@@ -8,17 +8,17 @@ from sot_tui.fleet.checks import morning
 from sot_tui.fleet.values import Absence
 
 if TYPE_CHECKING:
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
-def find_absence(machine: WindowState) -> Absence:
+def find_absence(machine: MachineState) -> Absence:
     """Return the user's last absence, by `machine`'s clock: the one its engine saw, or a later pause in this window."""
     absence = machine.fleet.absence
-    pause = machine.local_machine_state.pauses.find_last(machine.local_machine_time())
+    pause = machine.dashboard.pauses.find_last(machine.dashboard.now())
     if not pause.since or (absence.since and not absence.until):
         return absence
     # The pause was timed by this machine's clock, which may differ from that of the engine.
-    offset = round(machine.now() - machine.local_machine_time())
+    offset = round(machine.now() - machine.dashboard.now())
     since = pause.since + offset
     pause = Absence(since, None if pause.until is None else pause.until + offset)
     if absence.until is not None and since < absence.until:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
     from sot_tui.engine.client import EngineClient
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 class Transcript(NamedTuple):
@@ -40,14 +40,14 @@ class Transcript(NamedTuple):
         return catalog.get_agent_definition(self.agent).name
 
 
-def get_client_if_machine_is_remote(machine: WindowState) -> EngineClient | None:
+def get_client_if_machine_is_remote(machine: MachineState) -> EngineClient | None:
     """Return the client through which a machine's conversation logs are read, or None if they are on this disk."""
-    return machine.client if machine.machine else None
+    return machine.client if machine.name else None
 
 
-def transcript_for_agent(window_state: WindowState, line: AgentListEntry | None) -> Transcript | None:
+def transcript_for_agent(dashboard: DashboardState, line: AgentListEntry | None) -> Transcript | None:
     """Return an agent's conversation, or None if it has no log in a supported format."""
-    machine = window_state.local_machine_state.machine_state_for_entry(line)
+    machine = dashboard.get_machine(line)
     session = line.agent.session if line else None
     if session is None or not session.transcript:
         return None

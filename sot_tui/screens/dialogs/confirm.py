@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widgets.button import ButtonVariant
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 DISCARD = 3
 _MAX_LINES = 4
@@ -46,7 +46,7 @@ class ConfirmDialog(YesNoDialog[int]):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         question: str,
         lines: tuple[tuple[str, str], ...],
         verb: str,
@@ -59,7 +59,7 @@ class ConfirmDialog(YesNoDialog[int]):
 
         Set `focus_confirm` for a harmless action: the main button then has focus, so Enter confirms.
         """
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._question = question
         self._lines = lines
         self._verb = verb

@@ -18,7 +18,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 90
 _LABEL_CELLS = 11
@@ -30,8 +30,8 @@ class AgentDetailsDialog(Dialog[None]):
 
     KEY_CONTEXT = KeyContext.DETAILS
 
-    def __init__(self, window_state: WindowState, key: str) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, key: str) -> None:
+        super().__init__(machine_state)
         self._key = key
 
     def compose(self) -> ComposeResult:
@@ -40,9 +40,9 @@ class AgentDetailsDialog(Dialog[None]):
             yield KeyHintLine(KeyContext.DETAILS)
 
     def refresh_on_clock_tick(self) -> None:
-        fleet = self.window_state.fleet
-        now = self.window_state.now()
-        line = self.window_state.find_agent_list_entry(self._key)
+        fleet = self.machine_state.fleet
+        now = self.machine_state.now()
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line is None:
             self.set_widget_text("details", Content("It is no longer in the list.\n"))
             return

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _OTHER_ROWS = 4
 """Rows used by the top bar, the heading, the message line and the key hints."""
@@ -45,8 +45,8 @@ class FullScreenQuestionScreen(BaseScreen[str]):
     FullScreenQuestionScreen > StatusMessageLine { height: 1; }
     """
 
-    def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, line: AgentListEntry, question: AgentQuestion) -> None:
+        super().__init__(machine_state)
         self._line = line
         self._question = question
         self._view = AgentQuestionView(id="whole-text")
@@ -55,7 +55,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="whole-head")
         yield self._view
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.QUESTION)
 
     def on_mount(self) -> None:
@@ -64,7 +64,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
 
     def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
         """Show a notification in the message line instead of a toast."""
-        self.window_state.show_command_result(CommandOutcome(good, words))
+        self.machine_state.show_command_result(CommandOutcome(good, words))
         return True
 
     @on(AgentQuestionView.Scrolled)
@@ -74,13 +74,15 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         question = self._question
         if not view.is_attached or not self.size:
             return
-        ticks = self.window_state.ticks.list_ticked_option_keys(question)
+        ticks = self.dashboard.ticks.list_ticked_option_keys(question)
         view.show_question(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
         view.mark_visible_rows_seen()
         scrolls = view.total_rows > view.page_rows
         position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" if scrolls else ""
         asks = (
-            "asks" if sending.is_question_still_open(self.window_state, self._line, question) else "no longer asks this"
+            "asks"
+            if sending.is_question_still_open(self.machine_state, self._line, question)
+            else "no longer asks this"
         )
         head = show.fill_markup_template(
             " [b]$who[/] $asks  [$faint]$place[/]", who=self._line.caption, asks=asks, place=position
@@ -101,21 +103,21 @@ class FullScreenQuestionScreen(BaseScreen[str]):
 
     def action_answer(self, key: str) -> None:
         """Choose an answer, or scroll down if part of the question is still unseen. A held-down key is ignored."""
-        window_state = self.window_state
+        machine_state = self.machine_state
         view = self._view
         answer = self._question.answer_for_key(key)
         # A click may have been aimed at an answer that has just moved. A key names its answer.
-        moved_at = view.moved_at if window_state.was_last_input_a_click else 0.0
+        moved_at = view.moved_at if machine_state.dashboard.was_last_input_a_click else 0.0
         if answer is None:
-            window_state.show_error(guards.explain_invalid_answer(self._question, key))
-        elif guards.is_too_soon_to_answer(window_state, max(view.seen_at, self._refused_at, moved_at)):
+            machine_state.show_error(guards.explain_invalid_answer(self._question, key))
+        elif guards.is_too_soon_to_answer(machine_state.dashboard, max(view.seen_at, self._refused_at, moved_at)):
             self._refused_at = monotonic()
-            window_state.show_error("Read it first, then press the number again")
+            machine_state.show_error("Read it first, then press the number again")
         elif answer.effect == TICK and (view.are_all_answers_visible or view.all_seen):
-            window_state.ticks.toggle(self._question, key)
+            machine_state.dashboard.ticks.toggle(self._question, key)
             self._draw_question()
-        elif key == SUBMIT_KEY and not window_state.ticks.list_ticked_option_keys(self._question):
-            window_state.show_error(guards.NOTHING_TICKED)
+        elif key == SUBMIT_KEY and not machine_state.dashboard.ticks.list_ticked_option_keys(self._question):
+            machine_state.show_error(guards.NOTHING_TICKED)
         elif view.all_seen or key == NO_KEY or (view.are_all_answers_visible and answer.effect in {DENY, FREE_TEXT}):
             self.dismiss(key)
         else:
@@ -127,7 +129,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         if answer:
             self.dismiss(answer.key)
         else:
-            self.window_state.show_error(
+            self.machine_state.show_error(
                 "This question takes no answer in words. Choose one of its answers, or answer in its terminal"
             )
 
@@ -138,7 +140,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         elif self._question.answer_for_key(SUBMIT_KEY):
             self.action_answer(SUBMIT_KEY)
         else:
-            self.window_state.show_error("Press the number of your answer")
+            self.machine_state.show_error("Press the number of your answer")
 
     def action_page_down(self) -> None:
         self._view.move_by_lines(self._view.page_rows)

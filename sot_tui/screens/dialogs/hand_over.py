@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 _MAX_WIDTH = 76
@@ -55,7 +55,7 @@ class Target(NamedTuple):
 
 
 def list_targets(
-    machine: WindowState, line: AgentListEntry, accounts: Sequence[str], successors: Sequence[str]
+    machine: MachineState, line: AgentListEntry, accounts: Sequence[str], successors: Sequence[str]
 ) -> list[Target]:
     """Return the choices. The first of `accounts` is the default, and counts as current if that is unknown."""
     agent = line.agent
@@ -105,13 +105,13 @@ class HandOverDialog(Dialog[Target | None]):
     """
 
     def __init__(
-        self, window_state: WindowState, line: AgentListEntry, plan: HandOverPlan, accounts: Sequence[str]
+        self, machine_state: MachineState, line: AgentListEntry, plan: HandOverPlan, accounts: Sequence[str]
     ) -> None:
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._line = line
         self._plan = plan
         self._opened_at = monotonic()
-        self._targets = list_targets(window_state, line, accounts, plan.successors)
+        self._targets = list_targets(machine_state, line, accounts, plan.successors)
         self._slot = f"{UNSENT_PROMPT}hand-over-{short_hash(plan.notes)}"
         self._is_sending = False
         self._choices = LineList(self._paint_target, id="accounts")
@@ -127,7 +127,7 @@ class HandOverDialog(Dialog[Target | None]):
             yield KeyHintLine(KeyContext.ACCOUNT)
 
     def on_mount(self) -> None:
-        draft = self.window_state.drafts.get(self._slot)
+        draft = self.dashboard.drafts.get(self._slot)
         self._field.set_text(show.sanitize_for_editing(draft.text if draft else self._plan.prompt))
         self._choices.styles.height = len(self._targets)
         first = next(at for at, target in enumerate(self._targets) if not target.is_current)
@@ -197,7 +197,7 @@ class HandOverDialog(Dialog[Target | None]):
         """Edit the first prompt. An account has none, so move to it, unless the key may be part of stray text."""
         if self._target.successor:
             self.set_focus(self._field)
-        elif guards.is_too_soon_to_answer(self.window_state, self._opened_at):
+        elif guards.is_too_soon_to_answer(self.machine_state.dashboard, self._opened_at):
             self._show_error("This has only just appeared. Read it, then choose again")
         else:
             self.action_send()
@@ -216,7 +216,7 @@ class HandOverDialog(Dialog[Target | None]):
         command = HandOverWork(row.id if row else "", self._target.successor, text, self._plan.notes)
         try:
             await self._keep_draft(text)
-            outcome = await self.window_state.client.run_command(command)
+            outcome = await self.machine_state.client.run_command(command)
         finally:
             self._is_sending = False
         if outcome.succeeded:
@@ -224,7 +224,7 @@ class HandOverDialog(Dialog[Target | None]):
         elif self.is_open:
             self._show_error(outcome.message)
             return
-        self.window_state.show_command_result(outcome)
+        self.machine_state.show_command_result(outcome)
         if self.is_active:
             self.dismiss()
 
@@ -236,7 +236,7 @@ class HandOverDialog(Dialog[Target | None]):
 
     def action_open_editor(self) -> None:
         async def edit() -> None:
-            self._show_error(await self._field.edit_in_editor(self.window_state))
+            self._show_error(await self._field.edit_in_editor(self.machine_state))
 
         self.start_worker(edit)
 
@@ -246,7 +246,7 @@ class HandOverDialog(Dialog[Target | None]):
         self.dismiss()
 
     async def _keep_draft(self, text: str) -> None:
-        drafts = self.window_state.drafts
+        drafts = self.dashboard.drafts
         if text.strip() not in {"", self._plan.prompt}:
             draft = drafts.get_or_add_draft(Draft(self._slot, about=f"Hand-over of {self._line.caption}"))
             draft.text = text

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.events import Click
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _KEY_CELLS = 14
 _MAX_WIDTH = 84
@@ -79,7 +79,7 @@ class HelpScreen(Dialog[None]):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         below: KeyContext,
         signs: tuple[tuple[str, str], ...] = (),
         *,
@@ -90,7 +90,7 @@ class HelpScreen(Dialog[None]):
         `signs` lists that screen's symbols and their meanings. If `states` is true, the agent status symbols are
         explained too.
         """
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._below = below
         self._signs = signs
         self._states = states
@@ -144,7 +144,7 @@ class HelpScreen(Dialog[None]):
 
     def _build_everyday_text(self) -> Content:
         descriptions = dict(EVERYDAY_ACTIONS)
-        leave_keys = self.window_state.keys.leave_terminal_keys
+        leave_keys = self.dashboard.keys.leave_terminal_keys
         if leave_keys:
             descriptions["open"] += f" {' or '.join(map(format_key, leave_keys))} comes back."
         shown = [actions.find_action(self._below, name)._replace(help=text) for name, text in descriptions.items()]
@@ -166,7 +166,7 @@ class HelpScreen(Dialog[None]):
             for heading, names in _GROUPS.get(self._below, {}).items()
         }
         lines += map(self._format_action_entry, unlisted.values())
-        keys = self.window_state.keys
+        keys = self.dashboard.keys
         if keys.leave_terminal_keys and self._states:
             leave = "Stop typing in a terminal. Press twice to type this key there."
             lines.append(self._format_entry(" ".join(map(format_key, keys.leave_terminal_keys)), leave, "b $accent"))

@@ -18,7 +18,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _HEADING = "[b]Name[/] [$second]for $name; it replaces the title[/]"
 
@@ -34,15 +34,15 @@ class NameAndNoteDialog(Dialog[None]):
     }
     """
 
-    def __init__(self, window_state: WindowState, agent_key: str, agent_name: str) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, agent_key: str, agent_name: str) -> None:
+        super().__init__(machine_state)
         self._agent_key = agent_key
         self._agent_name = agent_name
 
     def compose(self) -> ComposeResult:
-        key = self.window_state.prefix_key_with_machine(self._agent_key)
-        entry = self.window_state.find_agent_list_entry(key)
-        mark = entry.mark if entry else self.window_state.marks.get_agent_annotations(key)
+        key = self.machine_state.prefix_key_with_machine(self._agent_key)
+        entry = self.machine_state.find_agent_list_entry(key)
+        mark = entry.mark if entry else self.dashboard.marks.get_agent_annotations(key)
         heading = show.fill_markup_template(_HEADING, name=self._agent_name)
         with Vertical(classes="frame"):
             yield show.SanitizedTextWidget(heading)
@@ -58,5 +58,5 @@ class NameAndNoteDialog(Dialog[None]):
     def action_accept(self) -> None:
         name = self.get_cached_child("name", TextField).value.strip()
         note = self.get_cached_child("note", TextField).value.strip()
-        self.window_state.update_agent_marks(self._agent_key, name=name, note=note)
+        self.machine_state.update_agent_marks(self._agent_key, name=name, note=note)
         self.dismiss()

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.answers.questions import AgentQuestion
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class TextAnswerDialog(Dialog[bool]):
@@ -34,8 +34,8 @@ class TextAnswerDialog(Dialog[bool]):
     KEY_CONTEXT = KeyContext.ANSWER
     AUTO_FOCUS = "#own-text"
 
-    def __init__(self, window_state: WindowState, line: AgentListEntry, question: AgentQuestion) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, line: AgentListEntry, question: AgentQuestion) -> None:
+        super().__init__(machine_state)
         self._line = line
         self._question = question
         self._request = question.request
@@ -51,7 +51,7 @@ class TextAnswerDialog(Dialog[bool]):
             yield show.SanitizedTextWidget(
                 Content("\n").join(map(show.make_sanitized_content, (*options, f"{meaning}:"))), id="own-meaning"
             )
-            yield TextField(self.window_state.unsent_answers.get(request.id, ""), id="own-text", compact=True)
+            yield TextField(self.dashboard.unsent_answers.get(request.id, ""), id="own-text", compact=True)
             yield show.SanitizedTextWidget(id="own-fault")
             yield KeyHintLine(KeyContext.ANSWER)
 
@@ -65,7 +65,7 @@ class TextAnswerDialog(Dialog[bool]):
 
     @on(Input.Changed)
     def _remember_unsent_text(self, event: Input.Changed) -> None:
-        self.window_state.unsent_answers[self._request.id] = event.value
+        self.dashboard.unsent_answers[self._request.id] = event.value
 
     @on(Input.Submitted)
     def action_send(self) -> None:
@@ -76,19 +76,19 @@ class TextAnswerDialog(Dialog[bool]):
             self.app.run_worker(self._send_answer(text), exit_on_error=False)
 
     async def _send_answer(self, text: str) -> None:
-        window_state = self.window_state
+        machine_state = self.machine_state
         by_number = self._request.is_multi_select and re.fullmatch(r"[1-9]([, ]+[1-9])*", text) is not None
         keys = tuple(filter(str.isdecimal, text)) if by_number else ()
         try:
-            outcome = await sending.send_answer(window_state, self._line, self._question, keys, "" if keys else text)
+            outcome = await sending.send_answer(machine_state, self._line, self._question, keys, "" if keys else text)
         finally:
             self._is_sending = False
         if outcome.succeeded:
-            window_state.unsent_answers.pop(self._request.id, None)
-            draft = window_state.drafts.get(self._slot)
+            machine_state.dashboard.unsent_answers.pop(self._request.id, None)
+            draft = machine_state.dashboard.drafts.get(self._slot)
             if draft:
-                await window_state.drafts.delete(draft)
-            window_state.show_command_result(outcome)
+                await machine_state.dashboard.drafts.delete(draft)
+            machine_state.show_command_result(outcome)
             if self.is_active:
                 self.dismiss(result=True)
             return
@@ -98,7 +98,7 @@ class TextAnswerDialog(Dialog[bool]):
             self.set_widget_line("own-fault", error, "$error")
             self.update_status_lines()  # the top bar counts the new draft
         else:
-            window_state.show_error(error)
+            machine_state.show_error(error)
 
     def action_back(self) -> None:
         """Close the dialog and save the text as a draft, since the request may be gone when the user returns."""
@@ -108,7 +108,7 @@ class TextAnswerDialog(Dialog[bool]):
         self.dismiss(result=False)
 
     async def _save_draft(self, text: str, error: str = "") -> None:
-        drafts = self.window_state.drafts
+        drafts = self.dashboard.drafts
         about = f"Answer for {self._line.caption}"
         draft = drafts.get_or_add_draft(make_draft_for_agent(self._line, self._slot, about))
         draft.text = text

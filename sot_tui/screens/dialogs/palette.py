@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from textual.app import App, ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 _DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
 _NAMES = {"compose": "new message", "broadcast": "to all", "open_settings": "Open settings"}
@@ -38,9 +38,9 @@ MAX_INITIAL_AGENTS = 60
 class DashboardPalette(CommandPalette):
     """Textual's command palette with the dashboard's top bar above it."""
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, machine_state: MachineState) -> None:
         super().__init__([ActionAndAgentProvider], placeholder="Find an action or an agent …", id="--command-palette")
-        self._top = TopBar(window_state, lambda: False)
+        self._top = TopBar(machine_state, lambda: False)
 
     def compose(self) -> ComposeResult:
         """Add the top bar, and refresh it every second."""
@@ -109,9 +109,9 @@ class ActionAndAgentProvider(Provider):
                 is_refused=bool(reason),
             )
         if not isinstance(screen, Dialog):
-            window_state = screen.window_state
-            for key, line in list(window_state.all_agents.entries.items())[:max_agents]:
-                machine = window_state.machine_state_for_entry(line)
+            machine_state = screen.machine_state
+            for key, line in list(machine_state.dashboard.all_agents.entries.items())[:max_agents]:
+                machine = machine_state.dashboard.get_machine(line)
                 name = line.label.name_and_title
                 if line.agent.is_registered:
                     name += f"  {line.agent.mention}"

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from textual.events import Key
 
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _FIELDS = {
     "copy": ("Copy", "Ignored files, such as .env"),
@@ -107,8 +107,8 @@ class ProjectDialog(YesNoDialog[bool]):
     AUTO_FOCUS = "#project-back"
     HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, window_state: WindowState, question: ProjectQuestion) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, question: ProjectQuestion) -> None:
+        super().__init__(machine_state)
         self._question = question
         placeholders = {name: placeholder for name, (_, placeholder) in _FIELDS.items()}
         self._fields = [
@@ -137,7 +137,7 @@ class ProjectDialog(YesNoDialog[bool]):
         self.focus_next()
 
     def compose(self) -> ComposeResult:
-        title = self.window_state.prefix_title_with_machine(
+        title = self.machine_state.prefix_title_with_machine(
             f"Set up {os.path.basename(self._question.folder)} like this?"
         )
         with Vertical(classes="frame"):
@@ -250,22 +250,22 @@ class ProjectDialog(YesNoDialog[bool]):
         when = self._when.selected_key
         choices = (when != "merge", when == "untested") if self._when.is_attached else ()
         command = AnswerProjectQuestion(self._question.folder, answer, *choices)
-        outcome = await self.window_state.client.run_command(command)
+        outcome = await self.machine_state.client.run_command(command)
         if not outcome.succeeded:
             self._show_error(outcome.message)
         elif self.is_active:
             self.dismiss(result=True)
-            self.window_state.show_command_result(outcome)
+            self.machine_state.show_command_result(outcome)
             # The engine tries a new check on the base branch. The app owns the worker, because the result comes after
             # this dialog has closed.
             if answer and answer.check.strip() and answer != self._question.current:
-                self.app.run_worker(_report_trial(self.window_state, self._question.folder), exit_on_error=False)
+                self.app.run_worker(_report_trial(self.machine_state, self._question.folder), exit_on_error=False)
 
     def _show_error(self, text: str) -> None:
         self.set_widget_text("project-note", show.make_sanitized_content(text, "b $error"))
 
 
-async def _report_trial(machine: WindowState, folder: str) -> None:
+async def _report_trial(machine: MachineState, folder: str) -> None:
     """Show how the new check does on the base, once that is known."""
     read = ReadProjectQuestion(folder, only_if_due=True)
     while (result := await machine.client.run_command(read)).is_on_trial:  # noqa: ASYNC110  (it is in the engine)
@@ -275,7 +275,7 @@ async def _report_trial(machine: WindowState, folder: str) -> None:
 
 
 async def ask_if_due(
-    screen: BaseScreen[Any], machine: WindowState, folder: str, *, for_new_worktree: bool, needs_check: bool = False
+    screen: BaseScreen[Any], machine: MachineState, folder: str, *, for_new_worktree: bool, needs_check: bool = False
 ) -> bool | None:
     """Show the project dialog if the project is new or a command that is needed now is unapproved.
 
@@ -293,9 +293,9 @@ async def ask_if_due(
     return None
 
 
-async def open_project_dialog(screen: BaseScreen[Any], machine: WindowState, folder: str) -> bool:
+async def open_project_dialog(screen: BaseScreen[Any], machine: MachineState, folder: str) -> bool:
     """Ask a project's question again, and return whether it was answered. Call it in a worker."""
-    result = await machine.client.run_command(ReadProjectQuestion(folder or ("~" if machine.machine else os.getcwd())))
+    result = await machine.client.run_command(ReadProjectQuestion(folder or ("~" if machine.name else os.getcwd())))
     if result.question is None:
         machine.show_error(result.error)
         return False

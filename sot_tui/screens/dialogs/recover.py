@@ -33,7 +33,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_k
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _LABEL_CELLS = 8
 _FIELD_LINES = 4
@@ -46,8 +46,8 @@ class LockRecoveryDialog(YesNoDialog[None]):
     KEY_CONTEXT = KeyContext.CLEAR_LOCK
     AUTO_FOCUS = "#recover-cancel"
 
-    def __init__(self, window_state: WindowState, lock: RegistryLockState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, lock: RegistryLockState) -> None:
+        super().__init__(machine_state)
         self._lock = lock
         self._busy = False
         self._final_message = ""
@@ -72,16 +72,16 @@ class LockRecoveryDialog(YesNoDialog[None]):
     def on_unmount(self) -> None:
         """Resume the engine's registry writes, however the dialog was closed."""
         self.app.run_worker(
-            self.window_state.client.run_command(PauseRegistryWrites(paused=False)), group="rest", exit_on_error=False
+            self.machine_state.client.run_command(PauseRegistryWrites(paused=False)), group="rest", exit_on_error=False
         )
 
     @work(group="rest", exit_on_error=False)
     async def _pause_registry_writes(self) -> None:
-        await self.window_state.client.run_command(PauseRegistryWrites(paused=True))
+        await self.machine_state.client.run_command(PauseRegistryWrites(paused=True))
 
     def refresh_from_agent_snapshot(self) -> None:
         """Report when another process has released or taken over the lock."""
-        self._update_for_new_lock_state(self.window_state.fleet.lock)
+        self._update_for_new_lock_state(self.machine_state.fleet.lock)
 
     def refresh_on_clock_tick(self) -> None:
         """Refresh the lock's age."""
@@ -90,7 +90,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     @work(group="look", exclusive=True, exit_on_error=False)
     async def _inspect_lock(self) -> None:
-        self._update_for_new_lock_state(await self.window_state.client.run_command(InspectRegistryLock()))
+        self._update_for_new_lock_state(await self.machine_state.client.run_command(InspectRegistryLock()))
 
     def _update_for_new_lock_state(self, lock: RegistryLockState) -> None:
         """Follow the lock while the dialog is open. Once it is free or has another holder, show the final message."""
@@ -121,7 +121,7 @@ class LockRecoveryDialog(YesNoDialog[None]):
         fields = [
             ("holder", lock.holder or lock.phase.value),
             ("proof", lock.verdict or "none"),
-            ("age", f"{lock.status_label} for {format_age(lock.held_seconds(self.window_state.now()))}"),
+            ("age", f"{lock.status_label} for {format_age(lock.held_seconds(self.machine_state.now()))}"),
             ("record", lock.record or "unreadable"),
         ]
         width = self.usable_width(_MAX_WIDTH)
@@ -158,11 +158,11 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     def _can_clear_lock(self) -> bool:
         """Return whether the lock's holder is proven dead and this dashboard is allowed to clear the lock."""
-        return self._lock.dead and not self._final_message and self.window_state.fleet.is_host
+        return self._lock.dead and not self._final_message and self.machine_state.fleet.is_host
 
     def _describe_next_recovery_step(self) -> str:
         if self._lock.dead:
-            return self.window_state.fleet.read_only_reason
+            return self.machine_state.fleet.read_only_reason
         return self._lock.recovery or "look again"
 
     # -- actions -------------------------------------------------------------------------------------------------------
@@ -182,10 +182,10 @@ class LockRecoveryDialog(YesNoDialog[None]):
 
     async def _clear_lock(self) -> None:
         try:
-            answer = await self.window_state.client.run_command(ClearStaleRegistryLock(self._lock.record))
+            answer = await self.machine_state.client.run_command(ClearStaleRegistryLock(self._lock.record))
         finally:
             self._busy = False
-        self.window_state.show_command_result(
+        self.machine_state.show_command_result(
             CommandOutcome(succeeded=answer.outcome is not LockRecoveryStatus.REFUSED, message=answer.message)
         )
         if not self.is_open:

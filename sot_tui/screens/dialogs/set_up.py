@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import PushSetupPreview
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 SERVER = "https://ntfy.sh"
 _OFFERS = {"hooks": ("set_up_terminals", "for other terminals"), "pushes": ("set_up_phone", "for phone alerts")}
@@ -35,25 +35,24 @@ _OFFERS = {"hooks": ("set_up_terminals", "for other terminals"), "pushes": ("set
 _UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
 
 
-async def offer_missing_setup(window_state: WindowState, home: CommHome) -> None:
+async def offer_missing_setup(machine_state: MachineState, home: CommHome) -> None:
     """Show a one-time hint about setting up hooks or push notifications, if either is missing.
 
     No hint is shown while another message is on screen. If the plugin is outdated, a hint to update it is shown at
     every start instead, because an old plugin may fail to deliver prompts.
     """
-    new = [name for name in _OFFERS if not window_state.marks.get_saved_preference(name)]
+    dashboard = machine_state.dashboard
+    new = [name for name in _OFFERS if not dashboard.marks.get_saved_preference(name)]
     missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])
     is_outdated = await to_thread(other_terminals.is_plugin_outdated, home, os.environ)
-    if is_outdated and not (window_state.last_outcome or window_state.fleet.service_failures):
-        window_state.setup_hints = {"hooks": _UPDATE_OFFER}
-        window_state.update_agent_marks(SCREEN, hooks="offered")
+    if is_outdated and not (dashboard.last_outcome or machine_state.fleet.service_failures):
+        dashboard.setup_hints = {"hooks": _UPDATE_OFFER}
+        machine_state.update_agent_marks(SCREEN, hooks="offered")
     elif (
-        missing
-        and window_state.fleet.is_host
-        and not (window_state.last_outcome or window_state.fleet.service_failures)
+        missing and machine_state.fleet.is_host and not (dashboard.last_outcome or machine_state.fleet.service_failures)
     ):
-        window_state.setup_hints = {name: _OFFERS[name] for name in missing}
-        window_state.update_agent_marks(SCREEN, **dict.fromkeys(missing, "offered"))
+        dashboard.setup_hints = {name: _OFFERS[name] for name in missing}
+        machine_state.update_agent_marks(SCREEN, **dict.fromkeys(missing, "offered"))
 
 
 def _is_setup_step_missing(home: CommHome, name: str) -> bool:
@@ -62,26 +61,26 @@ def _is_setup_step_missing(home: CommHome, name: str) -> bool:
     return missing_steps.needs_push_setup(home, os.environ)
 
 
-def _format_machine_name_suffix(window_state: WindowState, preposition: str) -> str:
+def _format_machine_name_suffix(machine_state: MachineState, preposition: str) -> str:
     """Return words such as " on atlas", or nothing if the dashboard shows only its own machine."""
-    return f" {preposition} {window_state.machine or 'this machine'}" if len(window_state.machines) > 1 else ""
+    return f" {preposition} {machine_state.name or 'this machine'}" if len(machine_state.dashboard.machines) > 1 else ""
 
 
-def _show_setup_result(window_state: WindowState, outcome: CommandOutcome, completes: str = "") -> None:
+def _show_setup_result(machine_state: MachineState, outcome: CommandOutcome, completes: str = "") -> None:
     """Show the result of a setup step, prefixed with the machine's name if that is remote.
 
     After a success on the local machine, remove the setup hint named `completes`.
     """
-    if window_state.machine and window_state.machine not in outcome.message.split(":")[0].split():
-        outcome = CommandOutcome(outcome.succeeded, f"{window_state.machine}: {outcome.message}")
-    if outcome.succeeded and not window_state.machine:
-        window_state.setup_hints.pop(completes, None)
-    window_state.show_command_result(outcome)
+    if machine_state.name and machine_state.name not in outcome.message.split(":")[0].split():
+        outcome = CommandOutcome(outcome.succeeded, f"{machine_state.name}: {outcome.message}")
+    if outcome.succeeded and not machine_state.name:
+        machine_state.dashboard.setup_hints.pop(completes, None)
+    machine_state.show_command_result(outcome)
 
 
-async def confirm_hook_setup(app: App[object], window_state: WindowState) -> None:
+async def confirm_hook_setup(app: App[object], machine_state: MachineState) -> None:
     """Preview `sot-tui setup` and ask for confirmation. A worker applies it, so that input is not blocked."""
-    preview = await window_state.client.run_command(PreviewHookSetup())
+    preview = await machine_state.client.run_command(PreviewHookSetup())
     # There is nothing to change: everything is set up already, no agent has settings here, or reading failed.
     if not preview.summary:
         is_done = preview.has_agents and not preview.error
@@ -89,20 +88,20 @@ async def confirm_hook_setup(app: App[object], window_state: WindowState) -> Non
         problem = preview.error or (
             f"No agent has settings on this machine yet. Run one once, then press {key_label_for('set_up_terminals')}"
         )
-        _show_setup_result(window_state, CommandOutcome(is_done, done if is_done else problem))
+        _show_setup_result(machine_state, CommandOutcome(is_done, done if is_done else problem))
         return
 
     async def install_hooks() -> None:
         _show_setup_result(
-            window_state, await window_state.client.run_command(ApplyHookSetup(preview.summary)), "hooks"
+            machine_state, await machine_state.client.run_command(ApplyHookSetup(preview.summary)), "hooks"
         )
 
     def install_hooks_if_confirmed(yes: int | None) -> None:
         if yes:
             app.run_worker(install_hooks(), exit_on_error=False)
 
-    question = f"Set up your other terminals{_format_machine_name_suffix(window_state, 'on')}?"
-    app.push_screen(ConfirmDialog(window_state, question, preview.summary, "Set up"), install_hooks_if_confirmed)
+    question = f"Set up your other terminals{_format_machine_name_suffix(machine_state, 'on')}?"
+    app.push_screen(ConfirmDialog(machine_state, question, preview.summary, "Set up"), install_hooks_if_confirmed)
 
 
 class PushSetupDialog(ConfirmDialog):
@@ -111,9 +110,9 @@ class PushSetupDialog(ConfirmDialog):
     DEFAULT_CSS = "PushSetupDialog TextField#address { background: $foreground 10%; margin: 0 0 1 0; }"
     EXTRA_ROWS = 2
 
-    def __init__(self, window_state: WindowState, preview: PushSetupPreview) -> None:
+    def __init__(self, machine_state: MachineState, preview: PushSetupPreview) -> None:
         saved_address = show.sanitize(preview.saved_address)
-        source = _format_machine_name_suffix(window_state, "from")
+        source = _format_machine_name_suffix(machine_state, "from")
         also = f"; hooks and skills for {preview.agents_without_hooks}" if preview.agents_without_hooks else ""
         lines = (
             ("Phone", "Subscribe to this address in the ntfy app. Anyone who knows it can read along."),
@@ -125,7 +124,7 @@ class PushSetupDialog(ConfirmDialog):
             if saved_address
             else f"Send notifications{source} to your phone?"
         )
-        super().__init__(window_state, question, lines, "Save and test")
+        super().__init__(machine_state, question, lines, "Save and test")
         self.address = saved_address or f"{SERVER}/sot-{os.urandom(10).hex()}"
 
     def on_mount(self) -> None:
@@ -145,19 +144,19 @@ class PushSetupDialog(ConfirmDialog):
         self.set_focus(self.query_one("#confirm-yes"))
 
 
-async def confirm_push_setup(app: App[object], window_state: WindowState) -> None:
+async def confirm_push_setup(app: App[object], machine_state: MachineState) -> None:
     """Ask for a push notification address, then save it and send a test in a background worker."""
-    preview = await window_state.client.run_command(PreviewPushSetup())
+    preview = await machine_state.client.run_command(PreviewPushSetup())
     reason = preview.error or preview.unavailable
     if reason:
-        _show_setup_result(window_state, CommandOutcome(not preview.error, reason))
+        _show_setup_result(machine_state, CommandOutcome(not preview.error, reason))
         return
-    dialog = PushSetupDialog(window_state, preview)
+    dialog = PushSetupDialog(machine_state, preview)
 
     async def apply_push_setup() -> None:
-        window_state.show_success("Sending a test notification …")
+        machine_state.show_success("Sending a test notification …")
         command = ApplyPushSetup(dialog.address, preview.agents_without_hooks)
-        _show_setup_result(window_state, await window_state.client.run_command(command), "pushes")
+        _show_setup_result(machine_state, await machine_state.client.run_command(command), "pushes")
 
     def apply_push_setup_if_confirmed(yes: int | None) -> None:
         if yes:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _LIST_CHARS = 5 * PROMPT_CHARS
 _ROOMY_LINES = 36
@@ -59,26 +59,26 @@ class _TaskField(PromptField):
 class StartAgentDialog(Dialog[str]):
     """The form for starting an agent. Returns the id of the new agent or planned task, or "" if cancelled.
 
-    `window_state` is the state of the machine that is currently chosen in the form.
+    `machine_state` is the state of the machine that is currently chosen in the form.
     """
 
     KEY_CONTEXT = KeyContext.NEW_AGENT
     AUTO_FOCUS = ""
     HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, window_state: WindowState, folder: str, size: tuple[int, int]) -> None:
-        form = window_state.form or StartAgentForm()
-        window_state.form = form
+    def __init__(self, machine_state: MachineState, folder: str, size: tuple[int, int]) -> None:
+        form = machine_state.dashboard.form or StartAgentForm()
+        machine_state.dashboard.form = form
         self._form = form
         # A draft for another machine reopens on that machine, if it is still connected.
-        has_other_machine = form.is_draft and form.machine != window_state.machine
-        if has_other_machine and form.machine in window_state.machines:
-            window_state = window_state.machines[form.machine]
+        has_other_machine = form.is_draft and form.machine != machine_state.name
+        if has_other_machine and form.machine in machine_state.dashboard.machines:
+            machine_state = machine_state.dashboard.machines[form.machine]
             folder = ""
-        super().__init__(window_state)
-        is_lost = has_other_machine and form.machine != window_state.machine
+        super().__init__(machine_state)
+        is_lost = has_other_machine and form.machine != machine_state.name
         self._error = f"This draft was for {form.machine}, which is no longer connected" if is_lost else ""
-        self._form.select_machine(window_state.machine, folder)
+        self._form.select_machine(machine_state.name, folder)
         self._form.prefill_folder(folder)
         if has_other_machine:
             self._form.is_folder_from_draft = True
@@ -163,7 +163,7 @@ class StartAgentDialog(Dialog[str]):
         self._fields.show_applicable()
 
     def _list_destinations(self) -> list[Destination]:
-        return [Destination(self.window_state.client, PromptTarget("", self._form.agent, self._form.folder.strip()))]
+        return [Destination(self.machine_state.client, PromptTarget("", self._form.agent, self._form.folder.strip()))]
 
     @on(PromptField.Attached)
     def _show_attachment_error(self, event: PromptField.Attached) -> None:
@@ -177,7 +177,7 @@ class StartAgentDialog(Dialog[str]):
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:
-        self._redraw(await self._task_box.edit_in_editor(self.window_state))
+        self._redraw(await self._task_box.edit_in_editor(self.machine_state))
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
@@ -198,9 +198,9 @@ class StartAgentDialog(Dialog[str]):
         warning = self._task_box.warning
         note = folders.error if self._fields.texts["folder"].has_focus else ""
         starts_in_parent_repo = self._form.get_main_repo_for_new_worktree(folders.project)
-        outage = self.window_state.outage
+        outage = self.machine_state.outage
         if outage:
-            note = outage.format_headline_and_reason(self.window_state.local_machine_time())
+            note = outage.format_headline_and_reason(self.dashboard.now())
         elif not starts_in_parent_repo:
             occupant = self._suggestions.find_agent_working_in_folder()
             if occupant:
@@ -249,16 +249,16 @@ class StartAgentDialog(Dialog[str]):
         `where` is the folder itself or a new worktree, as shown when the user submitted the form.
         """
         typed = self._form.folder
-        machine = self.window_state
+        machine = self.machine_state
         await self._suggestions.load_folders(typed)
-        is_unchanged = machine is self.window_state and self._suggestions.listed_path == typed
+        is_unchanged = machine is self.machine_state and self._suggestions.listed_path == typed
         if self.is_open and is_unchanged and not self._fields.is_starting:
             self._validate_and_start(where)
 
     def _validate_and_start(self, where: str) -> None:
         folders = self._suggestions.folders
         texts = self._fields.texts
-        request = self._form.build_request(folders, get_known_env_vars_of_machine(self.window_state))
+        request = self._form.build_request(folders, get_known_env_vars_of_machine(self.machine_state))
         if isinstance(request, CreateRow) and where == WORKTREE and self._suggestions.project and not folders.in_git:
             request = FormError("where", "A worktree needs a git repository, and this folder is not in one")
         if isinstance(request, FormError):
@@ -292,6 +292,6 @@ class StartAgentDialog(Dialog[str]):
             self._fields.show_applicable()
             self._show_field_error(outcome)
         elif isinstance(outcome, FormError):
-            self.window_state.show_error(outcome.message)
+            self.machine_state.show_error(outcome.message)
         elif self.is_open:
             self.dismiss(outcome)

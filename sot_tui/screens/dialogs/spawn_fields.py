@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 AGENTS = (
     *(RadioOption(table.key, table.name) for table in (*catalog.PROTOCOL_AGENTS, catalog.SHELL)),
@@ -64,8 +64,10 @@ class StartFormFields:
         self._dialog = dialog
         self._form = form
         self._changed = changed
-        state = dialog.window_state
-        self._machines: Mapping[str, WindowState] = {} if state.only_machine else dict(state.machines)
+        state = dialog.machine_state
+        self._machines: Mapping[str, MachineState] = (
+            {} if state.dashboard.only_machine else dict(state.dashboard.machines)
+        )
         self.is_starting = False
         self.suggestions = StartFormSuggestions(
             dialog,
@@ -93,7 +95,7 @@ class StartFormFields:
                 ("review", _REVIEWS, "yes" if form.review else "", self._choose_review),
             )
         }
-        self._when = WhenField(form.when, lambda: dialog.window_state.fleet, self._leave)
+        self._when = WhenField(form.when, lambda: dialog.machine_state.fleet, self._leave)
         self._rows: dict[str, Horizontal] = {}
 
     def compose_above_task(self) -> Widget:
@@ -186,7 +188,7 @@ class StartFormFields:
         if self.is_starting:
             self._groups["machine"].set_selected(self._form.machine)
             return
-        self._dialog.window_state = self._machines[name]
+        self._dialog.machine_state = self._machines[name]
         self._form.select_machine(name)
         self.suggestions.clear()
         folder = self.texts["folder"]

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.base_screen import Dialog
     from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_TRIES = 20
 
@@ -34,7 +34,7 @@ class AgentStarter:
 
     def __init__(self, dialog: Dialog[str], form: StartAgentForm, suggestions: StartFormSuggestions) -> None:
         self._dialog = dialog
-        self._machine = dialog.window_state
+        self._machine = dialog.machine_state
         self._form = form
         self._suggestions = suggestions
 
@@ -72,7 +72,7 @@ class AgentStarter:
         # `field` names the field that the next step reads, so that an error puts the cursor there.
         field = "when"
         try:
-            when = parse_condition(form.when, self._machine.local_machine_time())
+            when = parse_condition(form.when, self._machine.dashboard.now())
             field = "tries"
             request = PlanTasks(
                 root=start.root,
@@ -132,15 +132,13 @@ class AgentStarter:
             form.where = ""
             form.branch = ""
             form.keeps_worktree = False
-        return explain_start_failure(
-            result, request, occupant, in_git=suggestions.folders.in_git, machine=machine.machine
-        )
+        return explain_start_failure(result, request, occupant, in_git=suggestions.folders.in_git, machine=machine.name)
 
     async def _announce_start(self, result: StartRowResult, folder: str) -> str:
         """Name the new agent, wait until it is listed, and return its id."""
         machine = self._machine
         key = make_terminal_agent_id(result.row)
-        machine.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
+        machine.dashboard.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
         name = self._form.name.strip()
         if name:
             machine.update_agent_marks(key, name=name)
@@ -157,7 +155,7 @@ class AgentStarter:
 
 
 async def start_with_free_worktree_name(
-    window_state: WindowState, request: CreateRow, suggest: Callable[[Collection[str]], str]
+    machine_state: MachineState, request: CreateRow, suggest: Callable[[Collection[str]], str]
 ) -> StartRowResult:
     """Start an agent. While its worktree's name is taken, try again with `suggest(refused names)`.
 
@@ -165,7 +163,7 @@ async def start_with_free_worktree_name(
     """
     refused = set()
     while True:
-        result = await window_state.client.run_command(request)
+        result = await machine_state.client.run_command(request)
         refused.add(request.worktree)
         if not result.is_name_taken or len(refused) >= _MAX_TRIES:
             return result

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
     from textual.worker import Worker, WorkType
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_LINES = 6
 _SHORT_WINDOW_MAX_LINES = 3
@@ -114,12 +114,12 @@ class StartFormSuggestions:
         if not self.project:
             return ""
         return _find_name_of_agent_using_folder(
-            self._dialog.window_state, self.project, counts_outside_agents=self._form.is_chosen_program_an_agent
+            self._dialog.machine_state, self.project, counts_outside_agents=self._form.is_chosen_program_an_agent
         )
 
     def suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
         return self._form.suggest_branch_name(
-            self._dialog.window_state.fleet, self.list_worktree_names().union(refused)
+            self._dialog.machine_state.fleet, self.list_worktree_names().union(refused)
         )
 
     def clear(self) -> None:
@@ -139,13 +139,13 @@ class StartFormSuggestions:
 
         The result is discarded if the user has changed the folder or the machine in the meantime.
         """
-        machine = self._dialog.window_state
+        machine = self._dialog.machine_state
         folders = await machine.client.run_command(
             ListFolders(to_absolute_path(typed, get_known_env_vars_of_machine(machine)))
         )
         if (
             self._dialog.is_open
-            and machine is self._dialog.window_state
+            and machine is self._dialog.machine_state
             and typed == self._get_text_field("folder").value
         ):
             # A key becomes part of a click action, so another machine must not be free to choose it.
@@ -153,21 +153,21 @@ class StartFormSuggestions:
             self.folders = replace(folders, agents=agents)
             self.listed_path = typed
             self._on_folders_loaded()
-            key = (machine.machine, folders.project)
+            key = (machine.name, folders.project)
             if folders.in_git and key not in self._shell_warnings:
                 self._shell_warnings[key] = ""  # so that it is requested only once
                 self._start_worker(partial(self._load_shell_warning, machine, folders.project), "shell")
 
-    async def _load_shell_warning(self, machine: WindowState, project: str) -> None:
+    async def _load_shell_warning(self, machine: MachineState, project: str) -> None:
         outcome = await machine.client.run_command(ListShellWarnings(project))
         if outcome.succeeded and outcome.message and self._dialog.is_open:  # an older engine does not know the command
-            self._shell_warnings[machine.machine, project] = outcome.message
+            self._shell_warnings[machine.name, project] = outcome.message
             self._on_branches_loaded()
 
     @property
     def shell_warning(self) -> str:
         """What an agent in the form's project would not get from the user's shell."""
-        return self._shell_warnings.get((self._dialog.window_state.machine, self.project), "")
+        return self._shell_warnings.get((self._dialog.machine_state.name, self.project), "")
 
     def load_branches_in_background(self) -> None:
         """Fetch the branches of the project in the folder field, unless they have been requested already."""
@@ -176,7 +176,7 @@ class StartFormSuggestions:
             self._start_worker(partial(self._load_branches, self.folders.project), "branches", exclusive=True)
 
     async def _load_branches(self, project: str) -> None:
-        self._branches = await self._dialog.window_state.client.run_command(ListBranches(project))
+        self._branches = await self._dialog.machine_state.client.run_command(ListBranches(project))
         if self._dialog.is_open:
             self._get_text_field("base").placeholder = show.sanitize(self._branches.default)
             self.refresh_suggestion_lists()
@@ -306,15 +306,15 @@ class StartFormSuggestions:
         return True
 
 
-def get_known_env_vars_of_machine(machine: WindowState) -> Mapping[str, str]:
+def get_known_env_vars_of_machine(machine: MachineState) -> Mapping[str, str]:
     """Return the environment variables for expanding typed paths and commands. For another machine, only HOME."""
-    if not machine.machine:
+    if not machine.name:
         return os.environ
     home = machine.fleet.user_home
     return RemoteEnvironmentVariables({"HOME": home} if home else {})
 
 
-def _find_name_of_agent_using_folder(machine: WindowState, project: str, *, counts_outside_agents: bool) -> str:
+def _find_name_of_agent_using_folder(machine: MachineState, project: str, *, counts_outside_agents: bool) -> str:
     """Return the name of the agent that is already working in a project's folder, or "".
 
     Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.

@@ -51,9 +51,7 @@ class ThemePicker(Dialog[None]):
     @on(LineList.Opened)
     def action_accept(self) -> None:
         """Save the previewed theme and close. It overrides the `theme` setting until that setting is next changed."""
-        self.window_state.update_agent_marks(
-            SCREEN, theme=self.app.theme, instead_of=self.window_state.configured_theme
-        )
+        self.machine_state.update_agent_marks(SCREEN, theme=self.app.theme, instead_of=self.dashboard.configured_theme)
         self.dismiss()
 
     def action_back(self) -> None:

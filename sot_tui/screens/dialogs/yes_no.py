@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from textual.timer import Timer
     from textual.widgets.button import ButtonVariant
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 T = TypeVar("T")
 
@@ -131,8 +131,8 @@ class YesNoDialog(Dialog[T]):
     ASKS_AFTER_WAIT = False
     """Whether the question appears only after a wait, so that a habitual `y` can meet it at any moment."""
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
         self._letter_at = -math.inf
         """When the last character was typed."""
         self._stray_text_at = -math.inf
@@ -198,21 +198,21 @@ class YesNoDialog(Dialog[T]):
 
         Such a key confirms only after a short pause with no further typing, or when it is pressed again.
         """
-        state = self.window_state
+        state = self.machine_state
         button = self._find_button(name) if name in _CONFIRMING_ACTIONS else None
         # Only a letter key needs the guard. A click or Enter acts at once.
-        if button is None or state.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
+        if button is None or state.dashboard.typed_at != self._letter_at or self.explain_why_action_unavailable(name):
             await super().action_act(name, key)
             return
         shown_at = button.shown_at
         self._confirming_action = name
         # The key was typed before the button could be seen, or in the middle of other text.
         seen_at = shown_at + REACTION_SECS if self.ASKS_AFTER_WAIT else shown_at
-        is_unseen = state.typed_at - state.screen_lag < seen_at
-        if is_unseen or state.typed_at - self._stray_text_at < PAUSE_SECS:
+        is_unseen = state.dashboard.typed_at - state.dashboard.screen_lag < seen_at
+        if is_unseen or state.dashboard.typed_at - self._stray_text_at < PAUSE_SECS:
             self._stray_text_at = -math.inf  # so that pressing it again works at once
             self._ask_to_press_again()
-        elif guards.is_too_soon_to_answer(state, shown_at):
+        elif guards.is_too_soon_to_answer(state.dashboard, shown_at):
             self._delayed_yes = self.set_timer(NEXT_LETTER_SECS, self._confirm_unless_more_was_typed)
         else:
             await self._run_confirm_action()

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.engine.client import ConversationSearchHit
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 DEBOUNCE_SECS = 0.12
 
@@ -55,13 +55,13 @@ class HistoryBrowser(BaseScreen[None]):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         terminal: tuple[int, int],
         go_to: Callable[[str], None],
-        open_other: Callable[[WindowState], None],
+        open_other: Callable[[MachineState], None],
         query: str = "",
     ) -> None:
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self.terminal = terminal
         self.go_to = go_to
         self._open_other = open_other
@@ -83,7 +83,7 @@ class HistoryBrowser(BaseScreen[None]):
             with Vertical(id="letter"):
                 yield show.SanitizedTextWidget(id="letter-head")
                 yield ConversationView(id="letter-text")
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.HISTORY)
 
     # -- hooks for subclasses ------------------------------------------------------------------------------------------
@@ -118,7 +118,7 @@ class HistoryBrowser(BaseScreen[None]):
         """Update the title with the search status and the number of hidden headless (scripted) conversations."""
         if hidden:
             state += f" · {pluralize(hidden, 'script run')} hidden"
-        name = f"{self.HEADING} on {self.machine_name}" if len(self.window_state.machines) > 1 else self.HEADING
+        name = f"{self.HEADING} on {self.machine_name}" if len(self.dashboard.machines) > 1 else self.HEADING
         self.set_widget_text(
             "mail-title", show.fill_markup_template(" [b]$name[/]  [$faint]$state[/]", name=name, state=state)
         )
@@ -126,7 +126,7 @@ class HistoryBrowser(BaseScreen[None]):
     def show_failure(self, reason: str) -> None:
         """Tell the user that the results are missing or incomplete, so that the list is not mistaken for a full one."""
         self.show_title("incomplete" if self.hits else "not available")
-        self.window_state.show_error(
+        self.machine_state.show_error(
             f"Could not read the conversations: {reason}. Press "
             f"{key_label_for('reload', KeyContext.HISTORY)} to try again"
         )
@@ -135,7 +135,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     @property
     def machine_name(self) -> str:
-        return self.window_state.machine or "this machine"
+        return self.machine_state.name or "this machine"
 
     def on_mount(self) -> None:
         self.action_reload()
@@ -169,7 +169,7 @@ class HistoryBrowser(BaseScreen[None]):
         head = Content("")
         hit = self.hits.get(key)
         if hit:
-            session = resuming.find_open_session(self.window_state, hit)
+            session = resuming.find_open_session(self.machine_state, hit)
             folder = hit.folder
             if session and session.folder:  # it may have been resumed in another folder
                 folder = session.folder
@@ -179,7 +179,7 @@ class HistoryBrowser(BaseScreen[None]):
                 agent=catalog.get_agent_definition(hit.agent).name,
                 now=" · open now" if session else "",
                 id=hit.id,
-                folder=paths.abbreviate_home(folder, self.window_state.fleet.user_home)[-200:],
+                folder=paths.abbreviate_home(folder, self.machine_state.fleet.user_home)[-200:],
             )
         self.set_widget_text("letter-head", head)
         if key:
@@ -195,7 +195,7 @@ class HistoryBrowser(BaseScreen[None]):
             return "Select a conversation first"
         if name in {"resume", "fork"} and self._is_starting:
             return "Starting …"
-        if name == "next_machine" and (len(self.window_state.machines) == 1 or self.window_state.only_machine):
+        if name == "next_machine" and (len(self.dashboard.machines) == 1 or self.dashboard.only_machine):
             return "This window shows no other machine"
         return "You are there already" if name == self.NAME else ""
 
@@ -241,15 +241,15 @@ class HistoryBrowser(BaseScreen[None]):
     def action_finished_work(self) -> None:
         """Switch between the conversations screen and the finished work screen."""
         self.dismiss()
-        self._open_other(self.window_state)
+        self._open_other(self.machine_state)
 
     action_history = action_finished_work
 
     def action_next_machine(self) -> None:
         """Open the same screen, with the same search, for the next machine."""
-        machines = list(self.window_state.machines.values())
+        machines = list(self.dashboard.machines.values())
         query = self.get_cached_child("search-words", TextField).value
-        index = machines.index(self.window_state) + 1 if self.window_state in machines else 0
+        index = machines.index(self.machine_state) + 1 if self.machine_state in machines else 0
         self.dismiss()
         machine = machines[index % len(machines)]
         self.app.push_screen(type(self)(machine, self.terminal, self.go_to, self._open_other, query))
@@ -290,7 +290,7 @@ class HistoryBrowser(BaseScreen[None]):
         try:
             key = await resuming.resume_conversation(self, hit, self.terminal, fork=fork)
             if key and self.is_open:
-                self.go_to(self.window_state.prefix_key_with_machine(key))
+                self.go_to(self.machine_state.prefix_key_with_machine(key))
         finally:
             self._is_starting = False
             self.update_key_hint_line()

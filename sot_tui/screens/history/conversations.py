@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from textual.app import App
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class ConversationHistoryScreen(HistoryBrowser):
@@ -46,7 +46,7 @@ class ConversationHistoryScreen(HistoryBrowser):
         # one.
         previous_id = self._search_id
         self._search_id = os.urandom(8).hex()
-        may_index = self.window_state.fleet.role is not EngineRole.READ_ONLY
+        may_index = self.machine_state.fleet.role is not EngineRole.READ_ONLY
         search = SearchConversations(
             search_id=self._search_id,
             terms=terms,
@@ -56,7 +56,7 @@ class ConversationHistoryScreen(HistoryBrowser):
             may_index=may_index,
         )
         while True:
-            results = await self.window_state.client.run_command(replace(search, offset=len(hits)))
+            results = await self.machine_state.client.run_command(replace(search, offset=len(hits)))
             if results.error:
                 self.show_failure(results.error)
                 return
@@ -68,7 +68,7 @@ class ConversationHistoryScreen(HistoryBrowser):
             self.result_list.set_line_keys(LineNumberKeys(len(hits)))
             if not results.has_more:
                 break
-        self.window_state.show_error(results.warning)
+        self.machine_state.show_error(results.warning)
         hidden = results.hidden_headless
         is_cut = len(hits) == CONVERSATIONS_LIMIT
         count = f"the newest {CONVERSATIONS_LIMIT:,}" if is_cut else f"{len(hits)} found, newest first"
@@ -91,7 +91,7 @@ class ConversationHistoryScreen(HistoryBrowser):
         """Return a conversation positioned at the match, or at its end if there are no search terms."""
         hit = self.hits[key]
         terms = self.search_terms
-        client = get_client_if_machine_is_remote(self.window_state)
+        client = get_client_if_machine_is_remote(self.machine_state)
         if not logs.has_transcript_reader(hit.agent):  # a newer version on another machine may know more agents
             return Transcript("", excerpt=(TranscriptEntry(NOTE, hit.text),), search_terms=terms)
         line = hit.line if terms else 0
@@ -116,7 +116,9 @@ class ConversationHistoryScreen(HistoryBrowser):
             start = end = 0
         return (
             StyledTextSpan("▌" if selected else " ", "bar"),
-            StyledTextSpan(show.align_right(show.format_age(hit.modified_at, self.window_state.now()), 4) + " ", "dim"),
+            StyledTextSpan(
+                show.align_right(show.format_age(hit.modified_at, self.machine_state.now()), 4) + " ", "dim"
+            ),
             StyledTextSpan(
                 show.fit_to_width(_format_project(hit), project_width) + "  ",
                 "second",
@@ -133,7 +135,7 @@ def _format_project(hit: ConversationSearchHit) -> str:
 
 
 def open_history(
-    app: App[None], terminal: tuple[int, int], go_to: Callable[[str], None], machine: WindowState, *, finished: bool
+    app: App[None], terminal: tuple[int, int], go_to: Callable[[str], None], machine: MachineState, *, finished: bool
 ) -> None:
     """Open a machine's past conversations or finished work."""
     screen = FinishedWorkScreen if finished else ConversationHistoryScreen

@@ -51,7 +51,7 @@ class FinishedWorkScreen(HistoryBrowser):
 
     def refresh_from_agent_snapshot(self) -> None:
         # The engine reports a merged task a moment after its agent has gone, by when this screen may be open.
-        if self._work is not None and self.window_state.fleet.merged_tasks.keys() != self._merged_ids:
+        if self._work is not None and self.machine_state.fleet.merged_tasks.keys() != self._merged_ids:
             self._work = None
             self._search_after_delay(0)
 
@@ -65,15 +65,15 @@ class FinishedWorkScreen(HistoryBrowser):
         midnight, monday = clock.get_day_and_week_start_times(time.time())
         work = self._work
         # The last absence may have begun before Monday. Look back for it by at most one more week.
-        since = min(monday, max(find_absence(self.window_state).since or monday, monday - _WEEK_SECS))
+        since = min(monday, max(find_absence(self.machine_state).since or monday, monday - _WEEK_SECS))
         if work is None:
-            self._merged_ids = frozenset(self.window_state.fleet.merged_tasks)
-            work = await self.window_state.client.run_command(ListFinishedWork(midnight, since))
+            self._merged_ids = frozenset(self.machine_state.fleet.merged_tasks)
+            work = await self.machine_state.client.run_command(ListFinishedWork(midnight, since))
             if work.error:
                 self.show_failure(work.error)
                 return
             self._work = work
-            self.window_state.show_error(work.warning)
+            self.machine_state.show_error(work.warning)
         items = week.list_items(work, since)
         self._groups = week.group_items((item for item in items if self._matches_filter(item, midnight)), midnight)
         has_absence = not self.search_terms and bool(self._list_results_of_absence())
@@ -105,7 +105,7 @@ class FinishedWorkScreen(HistoryBrowser):
         return text_search.contains_all_terms(f"{period}\n{item.searchable_text}", self.search_terms)
 
     def _list_results_of_absence(self) -> list[morning.TaskResult]:
-        machine = self.window_state
+        machine = self.machine_state
         return morning.list_results(machine.fleet, find_absence(machine), machine.now())
 
     def _get_group_and_item(self, key: str) -> tuple[week.WeekGroup, week.WeekItem | None]:
@@ -120,7 +120,7 @@ class FinishedWorkScreen(HistoryBrowser):
             totals = f"{', '.join(morning.format_counts(results))}\n{morning.format_total_cost(results)}"
             return Transcript("", excerpt=(TranscriptEntry(NOTE, totals.strip()),))
         group, item = self._get_group_and_item(key)
-        folder = paths.abbreviate_home(group.project, self.window_state.fleet.user_home)
+        folder = paths.abbreviate_home(group.project, self.machine_state.fleet.user_home)
         entries = [TranscriptEntry(NOTE, self._describe_item(item) if item else f"{group.totals}\n{folder}")]
         turns = item.turns if item else ()
         for turn in turns:
@@ -139,7 +139,7 @@ class FinishedWorkScreen(HistoryBrowser):
         task = item.task
         if task is None:
             return " · ".join(filter(None, (item.turns[0].summary, item.turns[0].branch)))
-        line = self.window_state.find_agent_list_entry(task.agent) if task.agent else None
+        line = self.machine_state.find_agent_list_entry(task.agent) if task.agent else None
         reason = line.task_status.reason if line and line.task_status and task.outcome == STILL_OPEN else ""
         cost = f"${task.cost:,.2f}" if task.cost else ""
         return " · ".join(filter(None, (task.outcome.capitalize(), cost, reason)))
@@ -148,7 +148,7 @@ class FinishedWorkScreen(HistoryBrowser):
         """Return the spans of a heading, or of an item: its time, title, duration and outcome."""
         bar = StyledTextSpan("▌" if selected else " ", "bar")
         if key == _ABSENCE:
-            machine = self.window_state
+            machine = self.machine_state
             title = machine.prefix_title_with_machine(morning.format_absence(find_absence(machine), machine.now()))
             return bar, StyledTextSpan(title, "strong")
         group, item = self._get_group_and_item(key)

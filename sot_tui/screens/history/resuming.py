@@ -26,20 +26,20 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import ConversationSearchHit
     from sot_tui.fleet.values import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _CANCEL = 0
 _NEW_WORKTREE = 1
 _REPLACE_AGENT = 2
 
 
-def find_open_session(window_state: WindowState, hit: ConversationSearchHit) -> Session | None:
+def find_open_session(machine_state: MachineState, hit: ConversationSearchHit) -> Session | None:
     """Return the running session that has this conversation open, preferring one in a dashboard terminal."""
-    rows = window_state.fleet.rows
+    rows = machine_state.fleet.rows
     conversation_id = hit.id
     sessions = (
         session
-        for session in window_state.fleet.sessions.values()
+        for session in machine_state.fleet.sessions.values()
         if session.id == conversation_id and not describe_how_program_ended(rows.get(session.row))
     )
     return max(sessions, key=lambda session: session.row in rows, default=None)
@@ -49,11 +49,11 @@ async def resume_conversation(
     screen: BaseScreen[None], hit: ConversationSearchHit, size: tuple[int, int], *, fork: bool
 ) -> str:
     """Resume or fork a conversation. Return the agent's list key, or an empty string if nothing was started."""
-    window_state = screen.window_state
-    session = None if fork else find_open_session(window_state, hit)
+    machine_state = screen.machine_state
+    session = None if fork else find_open_session(machine_state, hit)
     if session:
-        if session.row in window_state.fleet.rows:
-            window_state.show_success("This conversation is open here already")
+        if session.row in machine_state.fleet.rows:
+            machine_state.show_success("This conversation is open here already")
             return make_terminal_agent_id(session.row)
         lines = (
             ("Where", explanation.describe_where_session_runs(session)),
@@ -62,7 +62,7 @@ async def resume_conversation(
         )
         choice = await screen.push_screen_and_await_result(
             ChoiceDialog(
-                screen.window_state,
+                screen.machine_state,
                 "It is still open elsewhere",
                 lines,
                 "Fork",
@@ -89,16 +89,16 @@ async def _start_agent_resuming_conversation(
     If the engine refuses the folder because it holds sot-tui's own files, the user is offered another one. `may_move`
     is false on that second attempt, so the offer is made only once.
     """
-    window_state = screen.window_state
-    alternatives = await window_state.client.run_command(FindAlternativeResumeFolders(original.root, past))
+    machine_state = screen.machine_state
+    alternatives = await machine_state.client.run_command(FindAlternativeResumeFolders(original.root, past))
     if alternatives.error:
-        window_state.show_error(f"Not started: {alternatives.error}")
+        machine_state.show_error(f"Not started: {alternatives.error}")
         return ""
     request = await _choose_resume_folder(screen, original, alternatives.repository, worktree_name)
     if request is None:
         return ""
-    names_before = {entry.identity: entry.name for entry in window_state.agents_on_this_machine.entries.values()}
-    result = await start_with_free_worktree_name(window_state, request, partial(make_unique, worktree_name))
+    names_before = {entry.identity: entry.name for entry in machine_state.agents_on_this_machine.entries.values()}
+    result = await start_with_free_worktree_name(machine_state, request, partial(make_unique, worktree_name))
     if result.code == "state_root_inside_project" and may_move:
         folder = await _offer_to_create_resume_folder(screen, request.root, alternatives.substitute)
         if not folder:
@@ -107,21 +107,21 @@ async def _start_agent_resuming_conversation(
             screen, replace(original, root=folder), past, worktree_name, may_move=False
         )
     if not result.succeeded:
-        window_state.show_error(result.message)
+        machine_state.show_error(result.message)
         return ""
-    await window_state.wait_until_terminal_listed(result.row)
-    window_state.show_success(
+    await machine_state.wait_until_terminal_listed(result.row)
+    machine_state.show_success(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
         f"{_abbreviate_home(screen, result.worktree or request.root)}"
-        f"{_describe_renamed_agents(window_state, names_before)}"
+        f"{_describe_renamed_agents(machine_state, names_before)}"
     )
     return make_terminal_agent_id(result.row)
 
 
-def _describe_renamed_agents(window_state: WindowState, names_before: Mapping[str, str]) -> str:
+def _describe_renamed_agents(machine_state: MachineState, names_before: Mapping[str, str]) -> str:
     """Say which agents have a new name. An agent that starts here takes its folder's name from an outside one."""
     sentences = []
-    for entry in window_state.agents_on_this_machine.entries.values():
+    for entry in machine_state.agents_on_this_machine.entries.values():
         old_name = names_before.get(entry.identity, entry.name)
         if old_name != entry.name:
             sentences.append(f". The other {old_name} is now {entry.name}")
@@ -136,30 +136,30 @@ async def _choose_resume_folder(
     If the conversation's worktree was removed, `repository` is the folder to offer instead. Return `request` with the
     chosen folder, or None if there is none or the user cancels.
     """
-    window_state = screen.window_state
+    machine_state = screen.machine_state
     if repository:
         lines = (
             ("Was in", _abbreviate_home(screen, request.root)),
             ("Continue in", _abbreviate_home(screen, repository)),
         )
         if not await screen.push_screen_and_await_result(
-            ConfirmDialog(screen.window_state, "Its worktree was removed", lines, "Continue", focus_confirm=True)
+            ConfirmDialog(screen.machine_state, "Its worktree was removed", lines, "Continue", focus_confirm=True)
         ):
             return None
         request = replace(request, root=repository)
-    folders = await window_state.client.run_command(ListFolders(request.root))
+    folders = await machine_state.client.run_command(ListFolders(request.root))
     if not folders.project:
         missing_message = f"Its folder is not there. Create it to continue: {request.root}"
-        window_state.show_error(
+        machine_state.show_error(
             missing_message if request.root else "This conversation does not say which folder it was in"
         )
         return None
     row = next(
-        (row for row in window_state.fleet.rows.values() if row.root == folders.project and not row.beside), None
+        (row for row in machine_state.fleet.rows.values() if row.root == folders.project and not row.beside), None
     )
     if row is None:
         return request
-    has_shell = any(other.beside == row.id for other in window_state.fleet.rows.values())
+    has_shell = any(other.beside == row.id for other in machine_state.fleet.rows.values())
     if describe_how_program_ended(row) and (has_shell or row.agent != request.agent):
         return request  # the engine replaces the ended row and keeps the shell
     if describe_how_program_ended(row):
@@ -180,16 +180,16 @@ async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: s
         ("Continue in", _abbreviate_home(screen, folder)),
     )
     if not await screen.push_screen_and_await_result(
-        ConfirmDialog(screen.window_state, "It needs a folder of its own", lines, "Continue", focus_confirm=True)
+        ConfirmDialog(screen.machine_state, "It needs a folder of its own", lines, "Continue", focus_confirm=True)
     ):
         return ""
-    outcome = await screen.window_state.client.run_command(CreateFolderForResume(folder))
-    screen.window_state.show_command_result(outcome)
+    outcome = await screen.machine_state.client.run_command(CreateFolderForResume(folder))
+    screen.machine_state.show_command_result(outcome)
     return folder if outcome.succeeded else ""
 
 
 def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
-    return paths.abbreviate_home(folder, screen.window_state.fleet.user_home)
+    return paths.abbreviate_home(folder, screen.machine_state.fleet.user_home)
 
 
 async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
@@ -197,7 +197,7 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
 
     Return `_NEW_WORKTREE`, `_REPLACE_AGENT` or `_CANCEL`.
     """
-    line = screen.window_state.find_agent_list_entry(make_terminal_agent_id(row.id))
+    line = screen.machine_state.find_agent_list_entry(make_terminal_agent_id(row.id))
     name = line.caption if line else row.label
     worktree = ("Worktree", "Continues in a new worktree, without the changes that are not committed.")
     replacement = (
@@ -208,7 +208,7 @@ async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: R
     question = f"{name} is already running in this folder"
     choice = await screen.push_screen_and_await_result(
         ChoiceDialog(
-            screen.window_state,
+            screen.machine_state,
             question,
             options,
             *(verb for verb, _ in options),

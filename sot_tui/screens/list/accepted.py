@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.status import GitStatus
     from sot_tui.engine.client import CommandOutcome
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 
-def find_work_to_accept(state: WindowState, line: AgentListEntry) -> GitStatus | None:
+def find_work_to_accept(dashboard: DashboardState, line: AgentListEntry) -> GitStatus | None:
     """Return the status of a finished task's work, if there is any to merge."""
-    git = find_git_status(state.machine_state_for_entry(line).fleet, line) if line.has_result else None
+    git = find_git_status(dashboard.get_machine(line).fleet, line) if line.has_result else None
     return git if git and git.can_merge and git.version else None
 
 
@@ -46,42 +46,44 @@ def has_nothing_to_merge(line: AgentListEntry) -> bool:
     return line.check is not None and line.check.state is CheckState.NO_CHANGES
 
 
-def list_accepted(state: WindowState) -> list[AgentListEntry]:
+def list_accepted(dashboard: DashboardState) -> list[AgentListEntry]:
     """Return the accepted tasks of all machines that have work to merge, in list order and one for each folder."""
     lines = takewhile(
-        lambda line: line.sort_key.section <= AgentListSection.ACCEPTED, state.all_agents.entries.values()
+        lambda line: line.sort_key.section <= AgentListSection.ACCEPTED, dashboard.all_agents.entries.values()
     )
     by_folder: dict[tuple[str, str], AgentListEntry] = {}
     for line in filter(is_accepted, lines):
         # Right after the dashboard has opened, most folders are not read yet. Their work must not be left behind.
-        git = find_git_status(state.machine_state_for_entry(line).fleet, line)
+        git = find_git_status(dashboard.get_machine(line).fleet, line)
         if line.has_result and (git.can_merge if git else not has_nothing_to_merge(line)):
             by_folder.setdefault((line.machine, line.folder), line)
     return list(by_folder.values())
 
 
-def list_marked_or_accepted(state: WindowState) -> list[AgentListEntry]:
+def list_marked_or_accepted(state: MachineState) -> list[AgentListEntry]:
     """Return what a merge takes, in list order."""
-    lines = (*filter(None, map(state.find_agent_list_entry, state.marked)), *list_accepted(state))
+    lines = (*filter(None, map(state.find_agent_list_entry, state.dashboard.marked)), *list_accepted(state.dashboard))
     return sorted({line.identity: line for line in lines}.values(), key=lambda line: line.sort_key)
 
 
-def accept(state: WindowState, line: AgentListEntry, git: GitStatus) -> None:
+def accept(state: MachineState, line: AgentListEntry, git: GitStatus) -> None:
     """Accept the version of a task's work that the user has seen."""
-    for key in state.marks.by_key:
-        is_stored = state.marks.get_agent_annotations(key).accepted and split_machine_and_key(key)[0] == line.machine
+    for key in state.dashboard.marks.by_key:
+        is_stored = (
+            state.dashboard.marks.get_agent_annotations(key).accepted and split_machine_and_key(key)[0] == line.machine
+        )
         if is_stored and not state.find_agent_list_entry(key):  # it was merged and removed
             state.update_agent_marks(key, accepted="")
-    if line.identity in state.marked:
-        state.marked_versions[line.identity] = git.work_version
+    if line.identity in state.dashboard.marked:
+        state.dashboard.marked_versions[line.identity] = git.work_version
     state.update_agent_marks(line.identity, accepted=git.work_version)
     _hand_over_marks(state)
 
 
-async def reject(state: WindowState, line: AgentListEntry) -> bool:
+async def reject(state: MachineState, line: AgentListEntry) -> bool:
     """Reject a task, and return whether that worked. If it did not, say why."""
     _clear_marks(state, line)
-    outcome = await state.machine_state_for_entry(line).client.run_command(RejectTask(line.agent.id))
+    outcome = await state.dashboard.get_machine(line).client.run_command(RejectTask(line.agent.id))
     if not outcome.succeeded:
         state.show_error(f"{line.caption} is not rejected. {outcome.message}")
         return False
@@ -89,20 +91,20 @@ async def reject(state: WindowState, line: AgentListEntry) -> bool:
     return True
 
 
-def describe_rejection(state: WindowState, line: AgentListEntry, usual: str) -> str:
+def describe_rejection(state: MachineState, line: AgentListEntry, usual: str) -> str:
     """Report that a task has just been rejected. What that leaves to do takes the place of the `usual` advice."""
-    machine = state.machine_state_for_entry(line)
+    machine = state.dashboard.get_machine(line)
     current = state.find_agent_list_entry(line.identity) or line
     advice = obstacle_text.describe_rejected_work_in_request(machine.fleet, current, machine.now())
     return f"Rejected {line.caption}. {advice or usual}"
 
 
-async def reopen(state: WindowState, line: AgentListEntry) -> CommandOutcome:
+async def reopen(state: MachineState, line: AgentListEntry) -> CommandOutcome:
     """Take back a rejection. For an acceptance, `unmark` also works with an engine of an earlier release."""
-    return await state.machine_state_for_entry(line).client.run_command(ReopenTask(line.agent.id))
+    return await state.dashboard.get_machine(line).client.run_command(ReopenTask(line.agent.id))
 
 
-async def take_back(state: WindowState, line: AgentListEntry) -> bool:
+async def take_back(state: MachineState, line: AgentListEntry) -> bool:
     """Take back a task's acceptance or rejection, say so, and return whether that worked."""
     was_rejected = is_rejected(line)
     if was_rejected:
@@ -123,50 +125,52 @@ async def take_back(state: WindowState, line: AgentListEntry) -> bool:
     return True
 
 
-def unmark(state: WindowState, line: AgentListEntry) -> None:
+def unmark(state: MachineState, line: AgentListEntry) -> None:
     """Unmark a line, and take back its acceptance."""
     _clear_marks(state, line)
     decision = line.agent.decision
-    if (decision and decision.accepted_version) or line.identity in state.decisions_being_sent:
-        _send(state, line, _take_back(state, line, state.decisions_being_sent.get(line.identity)))
+    if (decision and decision.accepted_version) or line.identity in state.dashboard.decisions_being_sent:
+        _send(state, line, _take_back(state, line, state.dashboard.decisions_being_sent.get(line.identity)))
 
 
-def follow_changed_work(state: WindowState) -> None:
+def follow_changed_work(state: MachineState) -> None:
     """Unmark the tasks whose work has changed since the user marked it, and pass on the acceptances that wait."""
-    for identity, version in list(state.marked_versions.items()):
-        line = state.find_agent_list_entry(identity) if identity in state.marked else None
-        git = find_work_to_accept(state, line) if line else None
+    dashboard = state.dashboard
+    for identity, version in list(dashboard.marked_versions.items()):
+        line = state.find_agent_list_entry(identity) if identity in dashboard.marked else None
+        git = find_work_to_accept(state.dashboard, line) if line else None
         if line is None or (git and git.work_version != version):
-            state.marked.discard(identity)
-            del state.marked_versions[identity]
+            dashboard.marked.discard(identity)
+            del dashboard.marked_versions[identity]
     _hand_over_marks(state)
 
 
-def _clear_marks(state: WindowState, line: AgentListEntry) -> None:
-    state.marked.discard(line.identity)
+def _clear_marks(state: MachineState, line: AgentListEntry) -> None:
+    state.dashboard.marked.discard(line.identity)
     if line.mark.accepted:
         state.update_agent_marks(line.identity, accepted="")
 
 
-def _hand_over_marks(state: WindowState) -> None:
+def _hand_over_marks(state: MachineState) -> None:
     """Send each acceptance that is still only a mark to its engine, if that engine can store it now."""
-    if not any("accepted" in fields for fields in state.marks.by_key.values()):
+    dashboard = state.dashboard
+    if not any("accepted" in fields for fields in dashboard.marks.by_key.values()):
         return
-    for line in state.all_agents.entries.values():
-        if line.mark.accepted and line.identity not in state.decisions_being_sent:
-            machine = state.machine_state_for_entry(line)
+    for line in dashboard.all_agents.entries.values():
+        if line.mark.accepted and line.identity not in dashboard.decisions_being_sent:
+            machine = dashboard.get_machine(line)
             is_ready = machine.fleet.keeps_decisions and machine.fleet.is_host and not machine.outage
             if is_ready and line.has_result and find_git_status(machine.fleet, line):
                 _send(state, line, _hand_over_mark(state, line))
 
 
-async def _hand_over_mark(state: WindowState, line: AgentListEntry) -> None:
+async def _hand_over_mark(state: MachineState, line: AgentListEntry) -> None:
     """Ask the engine to store one acceptance, and then clear the mark.
 
     After an outage the mark stays, so that it is sent again. It also stays if the user has meanwhile accepted another
     version.
     """
-    machine = state.machine_state_for_entry(line)
+    machine = state.dashboard.get_machine(line)
     outcome = await machine.client.run_command(AcceptTask(line.agent.id, line.mark.accepted_version))
     if outcome.succeeded:  # the reply of another process can be ahead of its fleet
         await machine.poll_briefly_until_true(lambda: _has_stored(machine, line))
@@ -179,23 +183,23 @@ async def _hand_over_mark(state: WindowState, line: AgentListEntry) -> None:
         state.update_agent_marks(line.identity, accepted="")
 
 
-def _has_stored(machine: WindowState, line: AgentListEntry) -> bool:
+def _has_stored(machine: MachineState, line: AgentListEntry) -> bool:
     decision = machine.fleet.decisions.get(line.agent.task_id)
     return decision is not None and decision != line.agent.decision
 
 
-async def _take_back(state: WindowState, line: AgentListEntry, earlier: asyncio.Task[None] | None) -> None:
+async def _take_back(state: MachineState, line: AgentListEntry, earlier: asyncio.Task[None] | None) -> None:
     """Reopen a task, after the `earlier` decision that is still being sent, so that the two arrive in order."""
     if earlier:
         await earlier
     outcome = await reopen(state, line)
     if not outcome.succeeded:
-        state.machine_state_for_entry(line).show_error(f"{line.caption} is still accepted. {outcome.message}")
+        state.dashboard.get_machine(line).show_error(f"{line.caption} is still accepted. {outcome.message}")
 
 
-def _send(state: WindowState, line: AgentListEntry, work: Coroutine[None, None, None]) -> None:
+def _send(state: MachineState, line: AgentListEntry, work: Coroutine[None, None, None]) -> None:
     """Run `work` in the background, and list it in `decisions_being_sent` until it ends or a later one replaces it."""
-    sending = state.decisions_being_sent
+    sending = state.dashboard.decisions_being_sent
 
     def forget(task: asyncio.Task[None]) -> None:
         if sending.get(line.identity) is task:

@@ -48,8 +48,8 @@ class AgentActions(ActionGroup):
     def action_pin(self) -> None:
         line = self.selection.get_selected_entry_or_raise()
         self.selection.lines.allow_immediate_reordering()
-        self.window_state.update_agent_marks(self.selection.identity, pinned=not line.mark.pinned)
-        self.window_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.caption}")
+        self.machine_state.update_agent_marks(self.selection.identity, pinned=not line.mark.pinned)
+        self.machine_state.show_success(f"{'Unpinned' if line.mark.pinned else 'Pinned'} {line.caption}")
 
     def action_copy(self) -> None:
         handle = self.selection.get_selected_entry_or_raise().agent.address
@@ -60,7 +60,7 @@ class AgentActions(ActionGroup):
         line = self.selection.get_selected_entry_or_raise()
         snooze = not is_snoozed(line.agent)
         success = f"Snoozed {line.caption} until something changes" if snooze else f"{line.caption} needs you again"
-        self.window_state.show_success_or_error(
+        self.machine_state.show_success_or_error(
             await self.selection.selected_agent_machine_state.set_snoozed(line.agent, snoozed=snooze),
             success,
         )
@@ -89,17 +89,17 @@ class AgentActions(ActionGroup):
     @in_worker("away")
     async def action_away(self) -> None:
         """Turn away mode on or off. It is set on every machine, because each one sends its own notifications."""
-        command = SetAwayMode(not self.window_state.fleet.is_away)
-        local, *others = self.window_state.machines.values()
-        self.window_state.show_command_result(await local.client.run_command(command))
+        command = SetAwayMode(not self.machine_state.fleet.is_away)
+        local, *others = self.dashboard.machines.values()
+        self.machine_state.show_command_result(await local.client.run_command(command))
         outcomes = await asyncio.gather(*(machine.client.run_command(command) for machine in others))
         failed = [
-            f"{machine.machine}: {outcome.message}"
+            f"{machine.name}: {outcome.message}"
             for machine, outcome in zip(others, outcomes, strict=True)
             if not outcome.succeeded
         ]
         if failed:
-            self.window_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
+            self.machine_state.show_error(f"Away mode is unchanged on {'; '.join(failed)}")
 
     @in_worker("new")
     async def action_new_agent(self) -> None:
@@ -113,19 +113,24 @@ class AgentActions(ActionGroup):
         from sot_tui.screens.list import lifecycle
         from sot_tui.screens.machines.dialog import MachinesDialog
 
-        state = self.window_state
-        if self.connections is None or state.only_machine:
+        state = self.machine_state
+        if self.connections is None or state.dashboard.only_machine:
             state.show_error("This window shows one machine. Open sot-tui without --on to see them all")
         elif name := await self._screen.push_screen_and_await_result(MachinesDialog(state, self.connections)):
             self.terminal.focus_list()
-            await lifecycle.start_agent(self._screen, self.selection, self.terminal_size(), state.machines[name])
+            await lifecycle.start_agent(
+                self._screen, self.selection, self.terminal_size(), state.dashboard.machines[name]
+            )
 
     @in_worker(OPENING)
     async def action_shell(self) -> None:
         from sot_tui.screens.list import lifecycle
 
         await lifecycle.open_shell(
-            self.window_state, self.selection.get_selected_entry_or_raise(), self.terminal, self.terminal_size()
+            self.machine_state.dashboard,
+            self.selection.get_selected_entry_or_raise(),
+            self.terminal,
+            self.terminal_size(),
         )
 
     def action_end(self) -> None:
@@ -138,10 +143,10 @@ class AgentActions(ActionGroup):
     @in_worker(OPENING)  # the next key waits, since the same one then ends the agent
     async def _reject(self, line: AgentListEntry) -> None:
         self.selection.lines.allow_immediate_reordering()
-        if await accepted.reject(self.window_state, line):
+        if await accepted.reject(self.machine_state, line):
             undo, end = map(key_label_for, ("undo", "end"))
             advice = f"Press {undo} to take that back, or {end} to end or remove its agent"
-            self.window_state.show_success(accepted.describe_rejection(self.window_state, line, advice))
+            self.machine_state.show_success(accepted.describe_rejection(self.machine_state, line, advice))
 
     @in_worker("leave")
     async def _end_agents(self) -> None:
@@ -187,7 +192,7 @@ class AgentActions(ActionGroup):
         from sot_tui.screens.dialogs.project import open_project_dialog
         from sot_tui.screens.list.lifecycle import choose_start_folder
 
-        await open_project_dialog(self._screen, *choose_start_folder(self.window_state, self.selection))
+        await open_project_dialog(self._screen, *choose_start_folder(self.machine_state.dashboard, self.selection))
 
     def action_set_up_terminals(self) -> None:
         self._open_hook_or_push_setup(hooks=True)
@@ -199,8 +204,8 @@ class AgentActions(ActionGroup):
     async def _open_hook_or_push_setup(self, *, hooks: bool) -> None:
         from sot_tui.screens.dialogs import set_up
 
-        if self.window_state.home is None:
-            self.window_state.show_error("Nothing can be set up from this window")
+        if self.dashboard.home is None:
+            self.machine_state.show_error("Nothing can be set up from this window")
         else:
             confirm_setup = set_up.confirm_hook_setup if hooks else set_up.confirm_push_setup
             await confirm_setup(self._screen.app, self.selection.selected_agent_machine_state)

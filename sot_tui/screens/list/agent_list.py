@@ -26,7 +26,7 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 HOLD_SECS = 3.0
 """How long entries keep their positions after the cursor or pointer has moved."""
@@ -44,9 +44,9 @@ class AgentList(LineList):
             super().__init__()
             self.section = section
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, machine_state: MachineState) -> None:
         super().__init__(lambda *_: (), id="fleet")
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._lines: Mapping[str, AgentListEntry] = {}
         self._sort_keys: dict[str, SortKey] = {}
         self._ordered: list[AgentListRow] = []
@@ -79,7 +79,7 @@ class AgentList(LineList):
             self._names = names
             self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key].section, key) for key in order]
             self._update_titles()
-        self._arranger.uncounted = self._window_state.fleet.operator
+        self._arranger.uncounted = self._machine_state.fleet.operator
         was_held = self._arranger.held
         self._arranger.held = self._find_entries_held_in_old_section()
         old_positions = self._layout_snapshot
@@ -90,7 +90,7 @@ class AgentList(LineList):
             self.repaint()
 
     def _update_titles(self) -> None:
-        projects = titles.name_projects(self._window_state.all_agents.entries.values())
+        projects = titles.name_projects(self._machine_state.dashboard.all_agents.entries.values())
         self._titles = titles.build_titles([(slot.section, self._lines[slot.key]) for slot in self._ordered], projects)
         self._columns_by_width = {}
 
@@ -113,14 +113,14 @@ class AgentList(LineList):
     def entry_under_cursor(self) -> AgentListEntry | None:
         """The current entry of the agent that is shown under the cursor, or None if it is gone."""
         shown = self._lines.get(self.selected_key or "")
-        return self._window_state.refresh_entry(shown) if shown else None
+        return self._machine_state.refresh_entry(shown) if shown else None
 
     def _follow_changed_ids(self, lines: Mapping[str, AgentListEntry]) -> dict[str, SortKey]:
         """Keep the cursor on its agent, and return the places of the entries that must not move, by current id."""
         places = {}
         for key in self._list_entries_to_keep_in_place(self._sort_keys):
             shown = self._lines[key]
-            entry = shown if lines.get(key) is shown else self._window_state.refresh_entry(shown)
+            entry = shown if lines.get(key) is shown else self._machine_state.refresh_entry(shown)
             if entry and entry.identity in lines:
                 places[entry.identity] = self._sort_keys[key]
         entry = self.entry_under_cursor
@@ -164,7 +164,7 @@ class AgentList(LineList):
 
     @property
     def _is_user_marking_agents(self) -> bool:
-        return bool(self._window_state.marked) and monotonic() - self._marking_at < MARKING_HOLD_SECS
+        return bool(self._machine_state.dashboard.marked) and monotonic() - self._marking_at < MARKING_HOLD_SECS
 
     def set_order_frozen_while_marking(self, *, hold: bool) -> None:
         """Start or stop keeping every entry in place while the user marks agents."""
@@ -206,7 +206,7 @@ class AgentList(LineList):
         width = self.size.width
         heights = {}
         for key, line in self._lines.items():
-            text = self._texts.get(self._window_state.machine_state_for_entry(line), line)
+            text = self._texts.get(self._machine_state.dashboard.get_machine(line), line)
             height = entry_rows.count_rows_needed_for_entry(line, text, self._get_columns(key, width))
             if height > 1:
                 heights[key] = height
@@ -225,13 +225,13 @@ class AgentList(LineList):
             is_need = slot.kind is ListRowKind.FOLD and slot.section is AgentListSection.NEEDS
             return None, (StyledTextSpan(text, "blocked" if is_need else "dim"),)
         line = self._lines[slot.key]
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         appearance = entry_rows.EntryAppearance(
             line,
             self._texts.get(machine, line),
             self._titles[slot.key],
             has_cursor=slot.key == self.selected_key and self.has_focus,
-            is_marked=line.identity in self._window_state.marked,
+            is_marked=line.identity in self._machine_state.dashboard.marked,
             columns=self._get_columns(slot.key, width),
         )
         pieces = entry_rows.render_entry_row(appearance, slot)

@@ -41,7 +41,7 @@ class QuestionAnswerer:
         self, screen: BaseScreen[None], selection: AgentSelection, pane: AgentPane, is_typing: Callable[[], bool]
     ) -> None:
         self._screen = screen
-        self._window_state = screen.window_state
+        self._machine_state = screen.machine_state
         self._selection = selection
         self._pane = pane
         self._is_typing = is_typing
@@ -92,7 +92,7 @@ class QuestionAnswerer:
     @property
     def has_ticked_options(self) -> bool:
         """Whether any option is ticked, so that Enter would submit."""
-        return bool(self._window_state.ticks.list_ticked_option_keys(self._pane.shown_question.question))
+        return bool(self._machine_state.dashboard.ticks.list_ticked_option_keys(self._pane.shown_question.question))
 
     @property
     def free_text_key_hint_label(self) -> str:
@@ -104,7 +104,7 @@ class QuestionAnswerer:
 
     def _explain_why_no_question_is_shown(self, line: AgentListEntry) -> str:
         """Return why this entry has no question for the number keys, with what to do instead, or "" if it has one."""
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         now = machine.now()
         shown_question = self._pane.shown_question
         if line.state is State.YOU:
@@ -134,20 +134,20 @@ class QuestionAnswerer:
 
     def _is_too_soon_to_answer(self) -> bool:
         """Return whether the last key or click may have been meant for something that was on the screen before."""
-        window_state = self._window_state
+        machine_state = self._machine_state
         pane = self._pane
         shown_at = max(pane.question_shown_at, self._advanced_at)
         # A click may have been aimed at an answer that has just moved.
         if (
-            window_state.was_last_input_a_click
+            machine_state.dashboard.was_last_input_a_click
             and pane.display
-            and guards.is_too_soon_to_answer(window_state, pane.request_view.moved_at)
+            and guards.is_too_soon_to_answer(machine_state.dashboard, pane.request_view.moved_at)
         ):
             return True
         # The user went to this question themselves, so only a key typed before it reached their screen is too soon.
         if self._selection.by_user and self._shown[1] == pane.shown_question:
-            return window_state.typed_at - window_state.screen_lag < shown_at
-        return guards.is_too_soon_to_answer(window_state, shown_at)
+            return machine_state.dashboard.typed_at - machine_state.dashboard.screen_lag < shown_at
+        return guards.is_too_soon_to_answer(machine_state.dashboard, shown_at)
 
     # -- answering -----------------------------------------------------------------------------------------------------
 
@@ -156,7 +156,7 @@ class QuestionAnswerer:
 
         If that would approve a question that is not fully visible, show it full screen instead.
         """
-        window_state = self._window_state
+        machine_state = self._machine_state
         question, in_sight = self._pane.shown_question
         answer = question.answer_for_key(key) if question else None
         # An answer that approves nothing is safe even if a part of the question is out of sight.
@@ -165,15 +165,15 @@ class QuestionAnswerer:
         # The branches are: a key that is no answer, a key that came too soon, a tick, a submit with nothing ticked, and
         # the answer itself. An empty key makes that last step show the question full screen first.
         if question and not answer and (acts_now or (question.answers and self._are_answers_visible)):
-            window_state.show_error(guards.explain_invalid_answer(question, key))
+            machine_state.show_error(guards.explain_invalid_answer(question, key))
         elif acts_now and self._is_too_soon_to_answer():
-            window_state.show_error(_JUST_APPEARED)
+            machine_state.show_error(_JUST_APPEARED)
         elif acts_now and question and answer and answer.effect == TICK:
-            window_state.ticks.toggle(question, key)
+            machine_state.dashboard.ticks.toggle(question, key)
             self._screen.refresh_on_clock_tick()
             self._screen.update_key_hint_line()
         elif key == SUBMIT_KEY and not self.has_ticked_options:
-            window_state.show_error(guards.NOTHING_TICKED)
+            machine_state.show_error(guards.NOTHING_TICKED)
         else:
             self._choose_and_send_answer_in_background(question, key if acts_now else "")
 
@@ -191,7 +191,7 @@ class QuestionAnswerer:
     async def _choose_and_send_answer(self, line: AgentListEntry, shown: AgentQuestion | None, key: str) -> None:
         """Send the answer that `key` stands for. If `key` is empty, first show the question full screen to get one."""
         try:
-            machine = self._window_state.machine_state_for_entry(line)
+            machine = self._machine_state.dashboard.get_machine(line)
             question = await sending.fetch_question(machine, line, shown, whole=key != NO_KEY)
             if isinstance(question, CommandOutcome):
                 machine.show_command_result(question)
@@ -213,7 +213,7 @@ class QuestionAnswerer:
         # The user may have moved on while the question was fetched.
         if not self._screen.is_active or self._is_typing() or not self._is_selected(line.identity):
             return ""
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         return await self._screen.push_screen_and_await_result(FullScreenQuestionScreen(machine, line, question))
 
     def _select_next_agent_after_answer(
@@ -222,18 +222,18 @@ class QuestionAnswerer:
         """Select the next open question, unless the user's next key is probably meant for this one."""
         from sot_tui.wake.dialog import is_startup_dialog  # noqa: PLC0415  (not in the first frame)
 
-        window_state = self._window_state.machine_state_for_entry(line)
+        machine_state = self._machine_state.dashboard.get_machine(line)
         request = question.request
-        current = window_state.find_agent_list_entry(line.identity)
+        current = machine_state.find_agent_list_entry(line.identity)
         if current is None or answer.key in question.unfinished:
             return
         if question.is_from_screen and is_startup_dialog(request.lines):
             return  # another may follow within seconds, and the user's next digit is meant for that one
         if question.is_from_screen:
             # A question that the agent reports now is a new one. Only the registry lags behind the answer.
-            if current.agent.status(window_state.now()).fact:
-                window_state.record_user_answered_agent(current.agent.id)
-        elif any(other.id != request.id for other in current.agent.answerable_requests(window_state.now())):
+            if current.agent.status(machine_state.now()).fact:
+                machine_state.record_user_answered_agent(current.agent.id)
+        elif any(other.id != request.id for other in current.agent.answerable_requests(machine_state.now())):
             return  # the same agent has another open request
         if answer.effect != DENY:  # a refusal is usually followed by a prompt that says what to do instead
             self.select_next_waiting_agent(line.identity)
@@ -255,14 +255,16 @@ async def confirm_and_send_answer(
     """Send an answer, after confirmation if needed, and return whether it was accepted."""
     from sot_tui.screens.dialogs.own_words import TextAnswerDialog  # noqa: PLC0415  (not in the first frame)
 
-    window_state = screen.window_state.machine_state_for_entry(line)
+    machine_state = screen.machine_state.dashboard.get_machine(line)
     if answer.effect == FREE_TEXT:
-        return await screen.push_screen_and_await_result(TextAnswerDialog(window_state, line, question))
+        return await screen.push_screen_and_await_result(TextAnswerDialog(machine_state, line, question))
     if answer.needs_confirmation and not await _ask_user_to_confirm_answer(screen, line, question, answer):
         return False
-    keys = window_state.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
-    outcome = await sending.send_answer(window_state, line, question, keys)
-    window_state.show_command_result(outcome)
+    keys = (
+        machine_state.dashboard.ticks.list_ticked_option_keys(question) if answer.key == SUBMIT_KEY else (answer.key,)
+    )
+    outcome = await sending.send_answer(machine_state, line, question, keys)
+    machine_state.show_command_result(outcome)
     return outcome.succeeded
 
 
@@ -271,19 +273,21 @@ async def _ask_user_to_confirm_answer(
 ) -> bool:
     from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous  # noqa: PLC0415  (not in the first frame)
 
-    window_state = screen.window_state.machine_state_for_entry(line)
+    machine_state = screen.machine_state.dashboard.get_machine(line)
     opened_at = monotonic()
     text = answer.confirmation
     title = text.question.format(line.caption)
     verb = text.verb
     effect = text.effect
-    about = question.request.title or wording.format_agent_summary(window_state.fleet, line, window_state.now())
+    about = question.request.title or wording.format_agent_summary(machine_state.fleet, line, machine_state.now())
     facts = (("Request", about), ("Answer", " ".join(answer.label.split())), ("Effect", effect))
-    dialog = ConfirmDialog(window_state, title, facts, Dangerous(verb))
+    dialog = ConfirmDialog(machine_state, title, facts, Dangerous(verb))
     if not await screen.push_screen_and_await_result(dialog):
         return False
     # The second half of a double click may have landed on the dialog's button.
-    if window_state.was_last_input_a_click and guards.is_too_soon_to_answer(window_state, opened_at):
-        window_state.show_error("That button had only just appeared. Nothing was sent")
+    if machine_state.dashboard.was_last_input_a_click and guards.is_too_soon_to_answer(
+        machine_state.dashboard, opened_at
+    ):
+        machine_state.show_error("That button had only just appeared. Nothing was sent")
         return False
     return True

@@ -143,25 +143,23 @@ class ActionAvailability:
         """Return whether the review opens although the selected line has no folder."""
         machine = self._selection.selected_agent_machine_state
         if line is None or line.agent.is_user:
-            return any(other.awaits_decision for other in machine.all_agents.entries.values())
+            return any(other.awaits_decision for other in machine.dashboard.all_agents.entries.values())
         return line.awaits_decision and not machine.outage
 
     def _why_unavailable_for_agents(self, name: str) -> str:
         """Check the connection and the actions that need no particular agent, then the marked or selected agents."""
-        window_state = self._selection.selected_agent_machine_state
+        machine_state = self._selection.selected_agent_machine_state
         selection = self._selection
         line = self._selection.selected_entry
         # Marked agents may be on other machines, so an outage of the selected one does not decide for them.
-        if window_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked_entries):
-            return (
-                f"{window_state.outage.format_headline_and_reason(window_state.local_machine_time())}. Nothing was sent"
-            )
+        if machine_state.outage and name in _NEED_CONNECTION and not (name in _FOR_MARKED and selection.marked_entries):
+            return f"{machine_state.outage.format_headline_and_reason(machine_state.dashboard.now())}. Nothing was sent"
         if name in {"continue_agents", "account"}:
             return self._why_usage_limit_action_unavailable(name)
         if name == "next_waiting" and not selection.find_next_waiting_agent(shown_only=True):
             if selection.find_next_waiting_agent(shown_only=False):
                 return f"The filter hides those who need you; {key_label_for('back')} shows all"
-            return format_no_waiting_agents_text(window_state)
+            return format_no_waiting_agents_text(machine_state)
         if name == "tool_calls" and not self._pane.shows_conversation:
             return f"No conversation is shown. Press {key_label_for('switch_view')} to see it"
         if name == "undo" and not self._seen.can_undo:
@@ -185,7 +183,7 @@ class ActionAvailability:
 
     def _why_unavailable_for_marked_agents(self, name: str) -> str:
         """Refuse `end` only if no marked agent can be ended, but `reply` if even one of them cannot be reached."""
-        local = self._selection.selected_agent_machine_state.local_machine_state
+        local = self._selection.selected_agent_machine_state.dashboard.local
         marked = self._selection.marked_or_selected_entries
         if name == "end":
             reasons = [self.explain_why_agent_cannot_be_ended(line) for line in marked]
@@ -201,11 +199,11 @@ class ActionAvailability:
 
     def explain_why_agent_cannot_be_ended(self, line: AgentListEntry) -> str:
         """Return a sentence that says why this agent can be neither ended nor removed, or "" if it can."""
-        machine = self._selection.selected_agent_machine_state.local_machine_state.machine_state_for_entry(line)
+        machine = self._selection.selected_agent_machine_state.dashboard.get_machine(line)
         fleet = machine.fleet
         agent = line.agent
         if machine.outage:
-            return f"{line.caption}: {machine.outage.format_headline_and_reason(machine.local_machine_time())}"
+            return f"{line.caption}: {machine.outage.format_headline_and_reason(machine.dashboard.now())}"
         if not fleet.is_host:
             return f"{line.caption}: {fleet.read_only_reason}"
         if agent.planned_task:
@@ -270,7 +268,7 @@ class ActionAvailability:
         """Check an action that normally needs the agent to run in one of the daemon's terminals."""
         agent = line.agent
         row = line.agent.row
-        has_conversation = bool(transcript_for_agent(self._selection.selected_agent_machine_state, line))
+        has_conversation = bool(transcript_for_agent(self._selection.selected_agent_machine_state.dashboard, line))
         has_other_view = has_conversation or (row is not None and line.has_result)
         if name == "switch_view" and not has_other_view:
             return f"{line.caption} has no conversation to show"
@@ -294,7 +292,7 @@ class ActionAvailability:
     def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
         """Return whether to list an action in the key hints. Rarely useful actions work but are not listed."""
         line = self._selection.selected_entry
-        window_state = self._selection.selected_agent_machine_state
+        machine_state = self._selection.selected_agent_machine_state
         match name:
             case _ if self.list_planned_targets(name):
                 return bool(planned.ACTION_LABELS[name])
@@ -307,34 +305,34 @@ class ActionAvailability:
             case "next_waiting":
                 return self._selection.find_next_waiting_agent(shown_only=True) != self._selection.selected_entry_key
             case "wall":
-                fleets = [machine.fleet for machine in window_state.machines.values()]
+                fleets = [machine.fleet for machine in machine_state.dashboard.machines.values()]
                 sessions = (session for fleet in fleets for session in fleet.sessions.values())
                 readable = sum(bool(session.transcript and not session.row) for session in sessions)
                 return sum(len(fleet.rows) for fleet in fleets) + readable > 1
             case "switch_view":
                 return not self._selection.selected_external_session
             case "drafts":
-                return bool(window_state.drafts.list_unsent())
+                return bool(machine_state.dashboard.drafts.list_unsent())
             case "undo":
                 # After another message, "undo" would seem to refer to that one.
                 return self._seen.is_showing_marked_seen_message or accepted.is_rejected(line)
             case "mark_seen":
                 return not (line and line.state is State.BLOCKED)
             case "feedback":
-                check = get_current_check(line.agent, window_state.now()) if line else None
+                check = get_current_check(line.agent, machine_state.now()) if line else None
                 return bool(line and check and needs_a_look(check, line.task_status)) or (
                     line is not None and (line.is_blocked or line.why is AttentionReason.FEEDBACK)
                 )
             case "changes" | "merge":
-                fleet = window_state.machine_state_for_entry(line).fleet
+                fleet = machine_state.dashboard.get_machine(line).fleet
                 has_tasks = bool(self._selection.entries_to_merge) if name == "merge" else self._can_open_round(line)
                 git = status_text.find_git_status(fleet, line)
                 pull = line.agent.pull_request.pull if line else None
                 return has_tasks or bool(git and (git.top if name == "changes" else git.can_merge or pull))
             case "continue_agents" if not (
-                line and wording.was_agent_turn_interrupted(window_state.fleet, line, window_state.now())
+                line and wording.was_agent_turn_interrupted(machine_state.fleet, line, machine_state.now())
             ):
-                now = window_state.now()
+                now = machine_state.now()
                 can_plan = line and line.agent.status(now).is_temporary_stop and not line.agent.will_continue(now)
                 return bool(can_plan) or any(limit.until <= now for limit in self._list_usage_limited_agent_states())
             case "interrupt":

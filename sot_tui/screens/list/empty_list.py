@@ -14,7 +14,7 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 
 if TYPE_CHECKING:
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _TASK_FILE = re.compile(r"TODO|(?i:(todo|tasks|plan|backlog)\.(md|txt))")
 _HOW_TO_BEGIN = """\
@@ -24,10 +24,10 @@ _HOW_TO_BEGIN = """\
 _WHAT_APPEARS = "Agents appear here, also from other terminals. Those that need you come first."
 
 
-def format_empty_list_text(window_state: WindowState) -> Content:
-    machine = window_state.machine_state_for_entry(None)
+def format_empty_list_text(machine_state: MachineState) -> Content:
+    machine = machine_state.dashboard.get_machine(None)
     fleet = machine.fleet
-    unseen_machines = describe_machines_with_stale_data(window_state)
+    unseen_machines = describe_machines_with_stale_data(machine_state.dashboard)
     if unseen_machines:
         return show.make_sanitized_content(f"No agents are known: {', '.join(unseen_machines)}.")
     if fleet.registry.status is RegistryReadStatus.NOT_YET:
@@ -36,7 +36,7 @@ def format_empty_list_text(window_state: WindowState) -> Content:
         return Content("Agents cannot be listed until the address book can be read.")
     paragraphs = [Content.styled("No agents yet.", "b")]
     if fleet.is_host:
-        paragraphs.append(_explain_how_to_begin(None if machine.machine else _find_task_file()))
+        paragraphs.append(_explain_how_to_begin(None if machine.name else _find_task_file()))
     return Content("\n\n").join([*paragraphs, Content.styled(_WHAT_APPEARS, "$second")])
 
 

@@ -34,13 +34,13 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 class _AgentToEnd(NamedTuple):
     """An agent that the user has asked to end, captured when the confirmation dialog opened."""
 
-    machine: WindowState
+    machine: MachineState
     entry: AgentListEntry
     terminal: RowSnapshot | None
 
@@ -73,8 +73,8 @@ class _AgentToEnd(NamedTuple):
         return bool(self.terminal and self.terminal.is_agent) and not (self.is_running or self.entry.why or has_more)
 
 
-def _build_agent_to_end(window_state: WindowState, entry: AgentListEntry) -> _AgentToEnd:
-    machine = window_state.machine_state_for_entry(entry)
+def _build_agent_to_end(dashboard: DashboardState, entry: AgentListEntry) -> _AgentToEnd:
+    machine = dashboard.get_machine(entry)
     return _AgentToEnd(machine, entry, entry.agent.row)
 
 
@@ -85,8 +85,8 @@ async def end_agents(
 
     An agent for which `why_not` returns a reason is left alone, and the dialog lists it as skipped.
     """
-    window_state = screen.window_state
-    agents = [_build_agent_to_end(window_state, entry) for entry in entries if not why_not(entry)]
+    machine_state = screen.machine_state
+    agents = [_build_agent_to_end(machine_state.dashboard, entry) for entry in entries if not why_not(entry)]
     skipped = [("Skipped", reason) for reason in map(why_not, entries) if reason]
     if not agents:
         return
@@ -105,7 +105,7 @@ async def end_agents(
         subject = agents[0].entry.caption
         facts = _describe_ending_one_agent(agents[0], discard)
     dialog = ConfirmDialog(
-        window_state,
+        machine_state,
         f"{verbs[0]} {subject}?",
         (*facts, *skipped),
         *verbs,
@@ -116,11 +116,11 @@ async def end_agents(
     else:
         choice = await screen.push_screen_and_await_result(dialog)
     if worktree and discard and choice == DISCARD:
-        await _discard_work(window_state, agents[0], DiscardWorktree(worktree.top, discard.ignored))
+        await _discard_work(machine_state, agents[0], DiscardWorktree(worktree.top, discard.ignored))
     elif choice:
         remove = choice == len(verbs)  # buttons count from 1, and the last one removes
         await _end_agents_and_show_result(
-            window_state, [agent for agent in agents if remove or agent.is_running], remove=remove
+            machine_state, [agent for agent in agents if remove or agent.is_running], remove=remove
         )
     screen.refresh_from_agent_snapshot()
 
@@ -143,22 +143,22 @@ def _describe_discarding(discard: DiscardPreview) -> list[tuple[str, str]]:
     return [("Discard", f"Deletes {count} for good: {', '.join(discard.ignored)}."), ("", saved)]
 
 
-async def _discard_work(window_state: WindowState, agent: _AgentToEnd, command: DiscardWorktree) -> None:
+async def _discard_work(machine_state: MachineState, agent: _AgentToEnd, command: DiscardWorktree) -> None:
     """Remove an agent, and then its worktree and branch."""
     name = agent.entry.caption
     outcome = await _end_agent(agent, remove=True)
     if outcome.succeeded:
-        window_state.marked.discard(agent.entry.identity)
+        machine_state.dashboard.marked.discard(agent.entry.identity)
         outcome = await agent.machine.client.run_command(command)
         if not outcome.succeeded:
             outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.message}")
         if agent.entry.machine:  # the message names a command to run there
             outcome = CommandOutcome(outcome.succeeded, f"On {agent.entry.machine}: {outcome.message}")
-    window_state.show_command_result(outcome)
+    machine_state.show_command_result(outcome)
 
 
 async def _end_agents_and_show_result(
-    window_state: WindowState, agents: Sequence[_AgentToEnd], *, remove: bool
+    machine_state: MachineState, agents: Sequence[_AgentToEnd], *, remove: bool
 ) -> None:
     """End the agents, unmark them in the list and report the result. One failure does not stop the rest."""
     ended = []
@@ -170,18 +170,18 @@ async def _end_agents_and_show_result(
         for agent, outcome in zip(group, outcomes, strict=True):
             if outcome.succeeded:
                 ended.append(agent.entry.caption)
-                window_state.marked.discard(agent.entry.identity)
+                machine_state.dashboard.marked.discard(agent.entry.identity)
             else:
                 errors.append(f"{agent.entry.caption}: {outcome.message}" if len(agents) > 1 else outcome.message)
     subject = f"{len(ended)} agents" if len(ended) > 1 else "".join(ended)
     done = f"Removed {subject}" if remove else f"Ended {subject}"
     if errors:
-        window_state.show_error(". ".join([done, *errors] if ended else errors))
+        machine_state.show_error(". ".join([done, *errors] if ended else errors))
     elif remove:
-        window_state.show_success(done)
+        machine_state.show_success(done)
     else:
         which = "one" if len(ended) > 1 else "it"
-        window_state.show_success(f"{done}. Press {key_label_for('run_again')} to run {which} again")
+        machine_state.show_success(f"{done}. Press {key_label_for('run_again')} to run {which} again")
 
 
 async def _end_agent(agent: _AgentToEnd, *, remove: bool) -> CommandOutcome:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _WORD_STYLES = {State.BLOCKED: "blocked", State.ERROR: "warn", State.INTERRUPTED: "warn"}
 _WITHOUT_CONFLICT_NOTE = frozenset({Cause.DID_NOT_LAND, Cause.RETURNED, Cause.REJECTED})
@@ -54,9 +54,9 @@ class EntryTextCache:
         self._second = 0
         self._texts: dict[str, tuple[object, EntryText]] = {}
 
-    def get(self, machine: WindowState, line: AgentListEntry) -> EntryText:
+    def get(self, machine: MachineState, line: AgentListEntry) -> EntryText:
         """Return the text of an agent's list entry, computing it only if the cached text is out of date."""
-        second = int(machine.local_machine_time())
+        second = int(machine.dashboard.now())
         if second != self._second:
             self._second = second
             self._texts = {}
@@ -74,7 +74,7 @@ class EntryTextCache:
         return cached[1]
 
 
-def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
+def collect_entry_text(machine: MachineState, line: AgentListEntry) -> EntryText:
     """Return the current text of an agent that runs on `machine`."""
     fleet = machine.fleet
     now = machine.now()
@@ -83,7 +83,7 @@ def collect_entry_text(machine: WindowState, line: AgentListEntry) -> EntryText:
     if word and summary == signs.name_state(line):
         summary = ""
     if machine.outage:
-        outage_age = show.format_age(machine.outage.since, machine.local_machine_time())
+        outage_age = show.format_age(machine.outage.since, machine.dashboard.now())
         return EntryText(word, summary, ((StyledTextSpan(f" as of {outage_age} ago", "dim"),),) * 3)
     long = format_notes(fleet, line, now, narrow=False)
     short = format_notes(fleet, line, now, narrow=True)
@@ -100,7 +100,7 @@ def has_size(line: AgentListEntry) -> bool:
     return line.has_result or line.state in {State.DONE, State.IDLE, State.ENDED}
 
 
-def _choose_summary(machine: WindowState, line: AgentListEntry) -> str:
+def _choose_summary(machine: MachineState, line: AgentListEntry) -> str:
     fleet = machine.fleet
     now = machine.now()
     answered = machine.get_time_user_answered_agent(line.agent) is not None

@@ -39,7 +39,7 @@ class KeyRouter:
         self, screen: BaseScreen[None], focus: TerminalFocusController, cockpit: AgentListScreenLayout
     ) -> None:
         self._screen = screen
-        self._window_state = screen.window_state
+        self._machine_state = screen.machine_state
         self._focus = focus
         self._cockpit = cockpit
         self._view = cockpit.pane.view
@@ -73,25 +73,25 @@ class KeyRouter:
 
     def route_key(self, key: KeyPress | str | None) -> bool:
         """Handle a key or pasted text, and return whether it is consumed."""
-        window_state = self._window_state
+        machine_state = self._machine_state
         focus = self._focus
-        typed_at = self._window_state.typed_at
-        reserved_key = None if isinstance(key, str) else window_state.keys.match_reserved_key(key)
+        typed_at = self._machine_state.dashboard.typed_at
+        reserved_key = None if isinstance(key, str) else machine_state.dashboard.keys.match_reserved_key(key)
         last_exit = self._exit
         self._exit = None
         overdue = self._overdue
         self._overdue = self._get_workers_opening_a_screen()
         if self._overdue - overdue and not (reserved_key or focus.is_typing_into_agent or key == KeyPress("escape")):
             focus.ignore_keys_until_typing_stops()  # these keys timed out waiting for their screen
-            window_state.show_error("This is taking a while, so what you typed ahead was ignored")
-        if reserved_key and reserved_key == window_state.keys.next_need_key:
+            machine_state.show_error("This is taking a while, so what you typed ahead was ignored")
+        if reserved_key and reserved_key == machine_state.dashboard.keys.next_need_key:
             focus.go_to_next_waiting_agent()
         elif (
             reserved_key
             and last_exit
             and reserved_key == last_exit.key
             and typed_at - last_exit.at <= reserved_keys.DOUBLE_PRESS_SECS
-            and window_state.find_agent_list_entry(last_exit.agent)
+            and machine_state.find_agent_list_entry(last_exit.agent)
         ):
             # The key that left the terminal was pressed again at once, so it is meant for the agent.
             focus.close_screens_and_select_entry(last_exit.agent)

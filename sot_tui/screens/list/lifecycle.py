@@ -21,41 +21,41 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 
 async def start_agent(
-    screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int], machine: WindowState | None = None
+    screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int], machine: MachineState | None = None
 ) -> None:
     """Open the "Start an agent" form, preset to the selected agent's project. Then select the new agent."""
-    dialog = StartAgentDialog(*choose_start_folder(screen.window_state, selection, machine), size)
+    dialog = StartAgentDialog(*choose_start_folder(screen.machine_state.dashboard, selection, machine), size)
     started = await screen.push_screen_and_await_result(dialog)
     if started:
-        selection.select_entry(dialog.window_state.prefix_key_with_machine(started))
+        selection.select_entry(dialog.machine_state.prefix_key_with_machine(started))
 
 
 async def open_shell(
-    dashboard: WindowState,
+    dashboard: DashboardState,
     line: AgentListEntry,
     focus: TerminalFocusController,
     size: tuple[int, int],
     return_to_round: Callable[[], None] | None = None,
 ) -> None:
     """Open a shell in an agent's folder, and focus it."""
-    window_state = dashboard.machine_state_for_entry(line)
+    machine_state = dashboard.get_machine(line)
     agent = line.agent
     origin = TerminalLeaveDestination(line=line.identity, return_to_round=return_to_round)
     row = agent.row
     # From a side shell, the new shell opens beside the same agent.
     beside = (row.beside or row.id) if row else agent.work_folder
-    outcome = await window_state.client.run_command(OpenShell(beside, size))
-    if outcome.succeeded and await window_state.wait_until_terminal_listed(outcome.row):
-        focus.close_screens_and_select_entry(window_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)))
+    outcome = await machine_state.client.run_command(OpenShell(beside, size))
+    if outcome.succeeded and await machine_state.wait_until_terminal_listed(outcome.row):
+        focus.close_screens_and_select_entry(machine_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)))
         focus.enter_terminal(origin=origin)
     else:
         # What the user typed ahead was meant for the shell, and must not act on the list.
         focus.ignore_keys_until_typing_stops()
-        window_state.show_error(outcome.message)
+        machine_state.show_error(outcome.message)
 
 
 async def restart_ended_agent(
@@ -65,35 +65,35 @@ async def restart_ended_agent(
 
     `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
     """
-    window_state = screen.window_state.machine_state_for_entry(line)
+    machine_state = screen.machine_state.dashboard.get_machine(line)
     row = line.agent.row
     if row:
-        command = await window_state.client.run_command(GetResumeCommand(row.id))
+        command = await machine_state.client.run_command(GetResumeCommand(row.id))
         facts = (
             ("Command", command.text),
             ("Folder", row.folder or row.root),
             ("Last run", wording.describe_how_agent_exited(row)),
         )
         if command.error:
-            window_state.show_error(f"{line.caption}: {command.error}")
+            machine_state.show_error(f"{line.caption}: {command.error}")
             return
-        dialog = ConfirmDialog(window_state, f"Run {line.caption} again?", facts, "Run", focus_confirm=True)
+        dialog = ConfirmDialog(machine_state, f"Run {line.caption} again?", facts, "Run", focus_confirm=True)
         choice: int = 1 if row.is_agent else await screen.push_screen_and_await_result(dialog)
         if choice:
-            await window_state.run_and_report(ResumeRow(row.id, size()), f"{line.caption} is running again")
+            await machine_state.run_and_report(ResumeRow(row.id, size()), f"{line.caption} is running again")
 
 
 def choose_start_folder(
-    window_state: WindowState, selection: AgentSelection, machine: WindowState | None = None
-) -> tuple[WindowState, str]:
+    dashboard: DashboardState, selection: AgentSelection, machine: MachineState | None = None
+) -> tuple[MachineState, str]:
     """Return the machine and project folder of the selected agent, to propose for a new one.
 
     An empty folder means that the form should use its default. If `machine` is given, that machine is always returned,
     and the folder is empty unless the selected agent runs on it.
     """
     entry = selection.selected_entry
-    machine = machine or window_state.machine_state_for_entry(entry)
-    if entry is None or window_state.machine_state_for_entry(entry) is not machine:
+    machine = machine or dashboard.get_machine(entry)
+    if entry is None or dashboard.get_machine(entry) is not machine:
         return machine, ""
     if entry.state is State.YOU or not entry.agent.is_local:
         return machine, ""

@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 async def interrupt_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
-    window_state = screen.window_state.machine_state_for_entry(line)
-    await window_state.run_and_report(InterruptTurn(line.agent.id))
+    machine_state = screen.machine_state.dashboard.get_machine(line)
+    await machine_state.run_and_report(InterruptTurn(line.agent.id))
 
 
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:
@@ -39,34 +39,34 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
     continue are told. That needs confirmation if any was interrupted. Before a limit resets, the user chooses who
     continues then.
     """
-    window_state = screen.window_state.machine_state_for_entry(line)
-    now = window_state.now()
-    limited = list_local_usage_limited_agents(window_state.fleet, now)
-    logged_out = list_local_logged_out_agents(window_state.fleet, now)
-    only = window_state.split_key_into_machine_state_and_key(identity)[1]
+    machine_state = screen.machine_state.dashboard.get_machine(line)
+    now = machine_state.now()
+    limited = list_local_usage_limited_agents(machine_state.fleet, now)
+    logged_out = list_local_logged_out_agents(machine_state.fleet, now)
+    only = machine_state.resolve_key(identity)[1]
     has_failed = line and line.state is State.ERROR and line.agent.status(now).is_temporary_stop
-    if line and (has_failed or wording.was_agent_turn_interrupted(window_state.fleet, line, now)):
-        await window_state.run_and_report(ContinueStoppedAgents(only=only), f"Told {line.caption} to continue")
-    elif interrupted := list_local_interrupted_agents(window_state.fleet, now):
+    if line and (has_failed or wording.was_agent_turn_interrupted(machine_state.fleet, line, now)):
+        await machine_state.run_and_report(ContinueStoppedAgents(only=only), f"Told {line.caption} to continue")
+    elif interrupted := list_local_interrupted_agents(machine_state.fleet, now):
         ready = [agent for agent in limited if agent.status(now).until <= now]
         groups = (("Interrupted", interrupted), ("Limit reset", ready), ("Were logged out", logged_out))
         names = tuple(
-            (label, window_state.format_agent_names(agent.id for agent in group)) for label, group in groups if group
+            (label, machine_state.format_agent_names(agent.id for agent in group)) for label, group in groups if group
         )
         question = f"Continue {pluralize(len(interrupted) + len(ready) + len(logged_out), 'agent')}?"
-        if await screen.push_screen_and_await_result(ConfirmDialog(window_state, question, names, "Continue")):
-            await window_state.run_and_report(ContinueStoppedAgents())
+        if await screen.push_screen_and_await_result(ConfirmDialog(machine_state, question, names, "Continue")):
+            await machine_state.run_and_report(ContinueStoppedAgents())
     elif limited and not logged_out and all(agent.status(now).until > now for agent in limited):
-        await _continue_before_reset(screen, window_state, line, limited)
+        await _continue_before_reset(screen, machine_state, line, limited)
     else:
-        await window_state.run_and_report(ContinueStoppedAgents())
+        await machine_state.run_and_report(ContinueStoppedAgents())
 
 
 async def _continue_before_reset(
-    screen: BaseScreen[None], window_state: WindowState, line: AgentListEntry | None, limited: list[AgentView]
+    screen: BaseScreen[None], machine_state: MachineState, line: AgentListEntry | None, limited: list[AgentView]
 ) -> None:
     """Offer to continue at the reset. Once that is arranged, or refused by an older engine, offer to try now."""
-    now = window_state.now()
+    now = machine_state.now()
     reset_times = dict.fromkeys(usage.format_local_time(agent.status(now).until, now) for agent in limited)
     resets = ("Resets", ", ".join(reset_times))
     unplanned = [agent.id for agent in limited if not agent.queue.continuation]
@@ -74,9 +74,9 @@ async def _continue_before_reset(
         # If the selected agent is one of several, the second button arranges it for that agent alone. Otherwise the
         # second button tries at once.
         only = line.agent.id if line and len(unplanned) > 1 and line.agent.id in unplanned else ""
-        facts = (resets, ("Stopped", window_state.format_agent_names(unplanned)))
+        facts = (resets, ("Stopped", machine_state.format_agent_names(unplanned)))
         verbs = (f"All {len(unplanned)}", "Only this") if only else ("Continue", "Try now")
-        dialog = ConfirmDialog(window_state, "Continue when the limit resets?", facts, *verbs, focus_confirm=True)
+        dialog = ConfirmDialog(machine_state, "Continue when the limit resets?", facts, *verbs, focus_confirm=True)
         choice = await screen.push_screen_and_await_result(dialog)
         if not choice:
             return
@@ -86,19 +86,19 @@ async def _continue_before_reset(
             command = ContinueStoppedAgents(only=only, at_reset=True)
         else:
             command = ContinueStoppedAgents(early=True)
-        outcome = await window_state.client.run_command(command)
-        window_state.show_command_result(outcome)
+        outcome = await machine_state.client.run_command(command)
+        machine_state.show_command_result(outcome)
         if outcome.succeeded:
             return
     facts = (resets, ("Stopped", pluralize(len(limited), "agent")))
-    dialog = ConfirmDialog(window_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
+    dialog = ConfirmDialog(machine_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
     if await screen.push_screen_and_await_result(dialog):
-        await window_state.run_and_report(ContinueStoppedAgents(early=True))
+        await machine_state.run_and_report(ContinueStoppedAgents(early=True))
 
 
 async def change_agent_account(screen: BaseScreen[None], line: AgentListEntry, identity: str) -> None:
     """Offer other accounts, other agents and a fresh conversation for an agent's work."""
-    machine = screen.window_state.machine_state_for_entry(line)
+    machine = screen.machine_state.dashboard.get_machine(line)
     plan = await machine.client.run_command(PlanHandOver(line.agent.row.id if line.agent.row else ""))
     has_accounts = catalog.get_agent_definition(line.agent.kind).accounts
     listed = (await machine.client.run_command(ListFolders(""))).accounts if has_accounts else ()
@@ -119,22 +119,22 @@ async def _move_agents_to_account(
     screen: BaseScreen[None], line: AgentListEntry, identity: str, target: Target
 ) -> None:
     """Move an agent to another account, alone or with all agents stopped by the same usage limit."""
-    window_state = screen.window_state.machine_state_for_entry(line)
-    line = window_state.find_agent_list_entry(identity) or line  # a session may have joined in its terminal meanwhile
-    agents = (line.agent, *list_agents_at_same_usage_limit(window_state.fleet, line.agent, window_state.now()))
+    machine_state = screen.machine_state.dashboard.get_machine(line)
+    line = machine_state.find_agent_list_entry(identity) or line  # a session may have joined in its terminal meanwhile
+    agents = (line.agent, *list_agents_at_same_usage_limit(machine_state.fleet, line.agent, machine_state.now()))
     rows = [agent.row.id for agent in agents if agent.row]
     # Each is checked when its turn comes: one that has continued meanwhile must not be stopped.
     due = (
-        key for key in rows if key == rows[0] or (target.moves_all and _is_stopped_by_usage_limit(window_state, key))
+        key for key in rows if key == rows[0] or (target.moves_all and _is_stopped_by_usage_limit(machine_state, key))
     )
     for count, key in enumerate(due, 1):
-        outcome = await window_state.client.run_command(ChangeAccount(key, target.account))
+        outcome = await machine_state.client.run_command(ChangeAccount(key, target.account))
         moved = f"{count} agents" if count > 1 else line.caption
-        window_state.show_success_or_error(outcome, f"Moved {moved} to the account {target.account}")
+        machine_state.show_success_or_error(outcome, f"Moved {moved} to the account {target.account}")
         if not outcome.succeeded:
             break
 
 
-def _is_stopped_by_usage_limit(window_state: WindowState, row: str) -> bool:
-    agent = get_roster(window_state.fleet).find_in_terminal(row)
-    return agent is not None and agent.status(window_state.now()).state is State.LIMITED
+def _is_stopped_by_usage_limit(machine_state: MachineState, row: str) -> bool:
+    agent = get_roster(machine_state.fleet).find_in_terminal(row)
+    return agent is not None and agent.status(machine_state.now()).state is State.LIMITED

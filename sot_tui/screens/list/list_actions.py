@@ -50,12 +50,12 @@ class ListActions(ActionGroup):
         """Reopen the selected task if it was rejected. Otherwise undo the last "mark as seen"."""
         line = self._selection.selected_entry
         if line and accepted.is_rejected(line):
-            self._screen.start_worker(lambda: accepted.take_back(self.window_state, line))
+            self._screen.start_worker(lambda: accepted.take_back(self.machine_state, line))
             return
         identity = self._seen.undo_last_mark_seen()
         self._selection.lines.allow_immediate_reordering()
         self._go_to(identity)
-        self.window_state.show_success(f"Marked {self._selection.get_selected_entry_or_raise().caption} as not seen")
+        self.machine_state.show_success(f"Marked {self._selection.get_selected_entry_or_raise().caption} as not seen")
 
     def act_on_planned_tasks(self, name: str) -> None:
         from sot_tui.screens.planned import task_actions  # noqa: PLC0415  (not in the first frame)

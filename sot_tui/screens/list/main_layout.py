@@ -48,7 +48,7 @@ class AgentListScreenLayout:
         prompt_bar: PromptBoxWithQueueSummary,
     ) -> None:
         self._screen = screen
-        self._window_state = screen.window_state
+        self._machine_state = screen.machine_state
         self._selection = selection
         self.pane = pane
         self.prompt_bar = prompt_bar
@@ -69,7 +69,7 @@ class AgentListScreenLayout:
     @property
     def list_and_pane_layout(self) -> layout.ListAndPaneLayout:
         """The current division of the window between list and pane."""
-        agents = self._window_state.all_agents
+        agents = self._machine_state.dashboard.all_agents
         line = self._selection.selected_entry
         size = self._screen.app.size
         # Seen or not, a task that waits counts, so that looking does not move the divider. A question needs the space.
@@ -89,7 +89,7 @@ class AgentListScreenLayout:
 
     def _count_rows_of_edit(self, line: AgentListEntry, width: int) -> int:
         """Return the height of the edit that an agent asks for, or 0 if it asks something else."""
-        question = find_reported_question(line.agent, self._window_state.machine_state_for_entry(line).now())
+        question = find_reported_question(line.agent, self._machine_state.dashboard.get_machine(line).now())
         if question is None or question.request.body_format != "diff":
             return 0
         return self.pane.request_view.count_rows_needed_for_question(question, width)
@@ -115,16 +115,16 @@ class AgentListScreenLayout:
 
         Does nothing if the engine on that agent's machine does not track git.
         """
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         folder = status_text.find_agent_folder(line) if machine.fleet.git else ""
         previous = self._selected_folder
-        self._selected_folder = (machine.machine, folder)
+        self._selected_folder = (machine.name, folder)
         if folder and previous != self._selected_folder:
             self._screen.start_worker(lambda: machine.client.run_command(RefreshGitStatus(folder)))
 
     def apply_layout_and_show_agent(self) -> None:
         """Size the agent list and the pane beside it, and show the selected agent in that pane."""
-        window_state = self._window_state
+        machine_state = self._machine_state
         pane = self.pane
         lines = self._selection.lines
         line = self._selection.remember_entry_under_cursor()
@@ -132,14 +132,14 @@ class AgentListScreenLayout:
         self._refresh_git_status_of_selected_agent(line)
         # Without an agent to show, the pane explains why. An empty list shrinks to one row to make room for that.
         placeholder = Content("")
-        if window_state.has_no_agents and window_state.fleet.registry.status is RegistryReadStatus.NOT_YET:
+        if machine_state.dashboard.has_no_agents and machine_state.fleet.registry.status is RegistryReadStatus.NOT_YET:
             line = None
-        elif window_state.has_no_agents:
+        elif machine_state.dashboard.has_no_agents:
             line = None
-            placeholder = format_empty_list_text(window_state)
+            placeholder = format_empty_list_text(machine_state)
             shape = layout.ListAndPaneLayout("below", 1)
-            if window_state.setup_hints:
-                placeholder += f"\n\n{window_state.setup_hint_text}."
+            if machine_state.dashboard.setup_hints:
+                placeholder += f"\n\n{machine_state.dashboard.setup_hint_text}."
         elif line is None:
             placeholder = wording.format_no_filter_matches_text()
             shape = layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape

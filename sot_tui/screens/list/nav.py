@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.list.opening import OpeningActions
     from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class AgentListScreen(BaseScreen[None]):
@@ -58,13 +58,13 @@ class AgentListScreen(BaseScreen[None]):
     BLANK = True
     AUTO_FOCUS = "#fleet"
 
-    def __init__(self, window_state: WindowState, connections: MachineConnections | None) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, connections: MachineConnections | None) -> None:
+        super().__init__(machine_state)
         self.selection = AgentSelection(
-            window_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
+            machine_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
         )
-        self.pane = AgentPane(window_state)
-        self.prompt_bar = PromptBoxWithQueueSummary(window_state, self._handle_prompt_box_toggle)
+        self.pane = AgentPane(machine_state)
+        self.prompt_bar = PromptBoxWithQueueSummary(machine_state, self._handle_prompt_box_toggle)
         self._cockpit = AgentListScreenLayout(self, self.selection, self.pane, self.prompt_bar)
         self._seen = SeenWorkTracker(self)
         self.terminal = TerminalFocusController(
@@ -82,17 +82,17 @@ class AgentListScreen(BaseScreen[None]):
         )
         self._listing = ListActions(self, self.selection, self._seen, self._availability, self.go_to)
         self._replying = ReplyActions(self, self.selection, self.terminal, self.answerer, self.prompt_bar)
-        window_state.on_answered = self.answerer.select_next_waiting_agent
-        window_state.on_open_prompt = self._replying.open_prompt_draft
+        machine_state.dashboard.on_answered = self.answerer.select_next_waiting_agent
+        machine_state.dashboard.on_open_prompt = self._replying.open_prompt_draft
 
     def compose(self) -> ComposeResult:
         with Vertical(id="banners"):
             yield show.SanitizedTextWidget(id="role-banner", classes="banner")
             yield show.SanitizedTextWidget(id="registry-banner", classes="banner")
-            yield StuckLockBanner(self.window_state)
+            yield StuckLockBanner(self.machine_state)
         yield self.selection.filter
         yield self._cockpit.compose()
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.AGENTS)
 
     # -- state -------------------------------------------------------------------------------------------------------
@@ -138,8 +138,8 @@ class AgentListScreen(BaseScreen[None]):
     def refresh_on_clock_tick(self) -> None:
         if self not in self.app.screen_stack or not self.pane.is_attached:
             return
-        fleet = self.window_state.fleet
-        now = self.window_state.now()
+        fleet = self.machine_state.fleet
+        now = self.machine_state.now()
         for name, text in (
             ("role", wording.format_read_only_or_away_banner(fleet)),
             ("registry", wording.format_registry_problem_banner(fleet, now)),
@@ -169,20 +169,20 @@ class AgentListScreen(BaseScreen[None]):
         """
         would_hide = self.pane.shown_question.fully_visible or self._is_typing_in_terminal_or_prompt()
         if would_hide:
-            self.window_state.show_command_result(CommandOutcome(good, words))
+            self.machine_state.show_command_result(CommandOutcome(good, words))
         return would_hide
 
     # -- the key line and the help -----------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
         machine = self.selection.selected_agent_machine_state
-        is_read_only_there = machine.machine and not machine.outage and not machine.fleet.is_host
+        is_read_only_there = machine.name and not machine.outage and not machine.fleet.is_host
         if (
             is_read_only_there
             and find_action(self.KEY_CONTEXT, name).writes
             and not (name == "end" and self.selection.marked_entries)
         ):
-            return f"{machine.machine}: {machine.fleet.read_only_reason}"
+            return f"{machine.name}: {machine.fleet.read_only_reason}"
         return super().explain_why_action_unavailable(name) or self._availability.explain_why_action_unavailable(name)
 
     def should_show_key_hint(self, name: str) -> bool:
@@ -221,7 +221,7 @@ class AgentListScreen(BaseScreen[None]):
     # -- events ------------------------------------------------------------------------------------------------------
 
     def on_key(self) -> None:
-        if self.selection.selected_entry_key not in {None, self.window_state.fleet.operator}:
+        if self.selection.selected_entry_key not in {None, self.machine_state.fleet.operator}:
             self.selection.stop_auto_selecting_top_entry()
 
     on_mouse_scroll_down = on_key
@@ -242,7 +242,7 @@ class AgentListScreen(BaseScreen[None]):
     @on(LineList.Clicked, "#fleet")
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
-        self._seen.mark_seen(self.window_state.find_agent_list_entry(event.key))
+        self._seen.mark_seen(self.machine_state.find_agent_list_entry(event.key))
 
     @on(LineList.Opened, "#fleet")
     async def _select_and_open_entry(self, event: LineList.Opened) -> None:
@@ -300,7 +300,7 @@ class AgentListScreen(BaseScreen[None]):
 
     @on(TerminalView.Refused)
     def _show_terminal_input_error(self, event: TerminalView.Refused) -> None:
-        self.window_state.show_error(event.why)
+        self.machine_state.show_error(event.why)
 
     @on(TerminalView.Marked)
     def _copy_selected_terminal_text(self, event: TerminalView.Marked) -> None:

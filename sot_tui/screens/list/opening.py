@@ -15,14 +15,14 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.reviews.review_pass import ReviewPass
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 def open_inbox_of_line(screen: BaseScreen[None], line: AgentListEntry, seen: SeenWorkTracker) -> None:
     from sot_tui.screens.mail.mail import InboxScreen
 
     seen.mark_seen(line, explicit=False)
-    screen.app.push_screen(InboxScreen(screen.window_state.machine_state_for_entry(line), line.agent.address))
+    screen.app.push_screen(InboxScreen(screen.machine_state.dashboard.get_machine(line), line.agent.address))
 
 
 class OpeningActions(ActionGroup):
@@ -44,7 +44,7 @@ class OpeningActions(ActionGroup):
         self._open = screen.app.push_screen
 
     @property
-    def _machine(self) -> WindowState:
+    def _machine(self) -> MachineState:
         return self._selection.selected_agent_machine_state
 
     def action_messages(self) -> None:
@@ -58,7 +58,7 @@ class OpeningActions(ActionGroup):
         else:
             open_inbox_of_line(self._screen, line, self._seen)
 
-    def open_own_inbox(self, then: tuple[WindowState, str] | None = None) -> None:
+    def open_own_inbox(self, then: tuple[MachineState, str] | None = None) -> None:
         from sot_tui.screens.mail.mail import InboxScreen
 
         machine = self._selection.find_machine_with_unread_mail() or self._machine
@@ -80,7 +80,7 @@ class OpeningActions(ActionGroup):
             self._selection.select_entry(line.identity)
             self._seen.mark_seen(line, explicit=False)
 
-        return ReviewPass(self.window_state, lambda: self._selection.lines.line_keys, follow, self._open_shell)
+        return ReviewPass(self.machine_state, lambda: self._selection.lines.line_keys, follow, self._open_shell)
 
     @in_worker(OPENING)
     async def _open_shell(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
@@ -88,16 +88,16 @@ class OpeningActions(ActionGroup):
         from sot_tui.screens.list.lifecycle import open_shell
 
         def return_to_round() -> None:
-            current = self.window_state.refresh_entry(line) or review_pass.find_next("")
+            current = self.machine_state.refresh_entry(line) or review_pass.find_next("")
             if current:
                 self._open_review(review_pass, current)
 
-        await open_shell(self.window_state, line, self._terminal, self._terminal_size(), return_to_round)
+        await open_shell(self.machine_state.dashboard, line, self._terminal, self._terminal_size(), return_to_round)
 
     def _open_review(self, review_pass: ReviewPass, line: AgentListEntry) -> None:
         from sot_tui.screens.reviews.screen import ChangesScreen
 
-        self._open(ChangesScreen(self.window_state, line, review_pass))
+        self._open(ChangesScreen(self.machine_state, line, review_pass))
 
     def action_review(self) -> None:
         from sot_tui.screens.reviews.review_request import request_or_cancel_review
@@ -110,7 +110,7 @@ class OpeningActions(ActionGroup):
         from sot_tui.screens.merges.opening import open_merge_dialog
 
         lines = self._selection.entries_to_merge or [self._selection.get_selected_entry_or_raise()]
-        open_merge_dialog(self._screen.app, self.window_state, lines)
+        open_merge_dialog(self._screen.app, self.machine_state, lines)
 
     def action_feedback(self) -> None:
         from sot_tui.screens.checks.dialog import CheckDialog
@@ -125,7 +125,7 @@ class OpeningActions(ActionGroup):
         self._open(dialog(machine, self._selection.identity))
 
     @in_worker(OPENING)
-    async def _unblock(self, machine: WindowState, line: AgentListEntry) -> None:
+    async def _unblock(self, machine: MachineState, line: AgentListEntry) -> None:
         from sot_tui.screens.merges.unblocking import unblock
 
         _, outcome = await unblock(machine, line)
@@ -134,7 +134,7 @@ class OpeningActions(ActionGroup):
     def action_merge_queue(self) -> None:
         from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 
-        self._open(MergeQueueDialog(self.window_state))
+        self._open(MergeQueueDialog(self.machine_state))
 
     def action_details(self) -> None:
         from sot_tui.screens.dialogs.details import AgentDetailsDialog
@@ -145,7 +145,7 @@ class OpeningActions(ActionGroup):
         from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 
         line = self._selection.get_selected_entry_or_raise()
-        self._open(NameAndNoteDialog(self.window_state, self._selection.identity, line.caption))
+        self._open(NameAndNoteDialog(self.machine_state, self._selection.identity, line.caption))
 
     def action_queue(self) -> None:
         from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog

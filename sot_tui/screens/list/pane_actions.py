@@ -56,7 +56,7 @@ class PaneActions(ActionGroup):
 
         line = self.selection.get_selected_entry_or_raise()
         if line.agent.has_remote_terminal:
-            self._screen.app.push_screen(RemoteTerminalScreen(self.window_state, line.agent.address))
+            self._screen.app.push_screen(RemoteTerminalScreen(self.machine_state, line.agent.address))
         elif line.agent.row and line.agent.is_resting and types:
             self._resume_and_enter(line, line.agent.row.id)
         elif line.agent.row or not types:
@@ -74,7 +74,7 @@ class PaneActions(ActionGroup):
 
     def _resume_and_enter(self, line: AgentListEntry, row: str) -> None:
         """Enter a resting task's terminal, and again once its agent has resumed."""
-        machine = self.window_state.machine_state_for_entry(line)
+        machine = self.dashboard.get_machine(line)
 
         async def resume() -> None:
             outcome = await machine.client.run_command(EnterTask(row))
@@ -92,13 +92,13 @@ class PaneActions(ActionGroup):
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
         """Switch to the pane of an agent that runs outside the dashboard, or say how else to reach the agent."""
         if line.state is State.ENDED:
-            self.window_state.show_error(
+            self.machine_state.show_error(
                 f"{line.caption} has ended. Press {key_label_for('history')} to resume its conversation"
             )
         elif not can_jump_to_tmux_pane(self._screen.app, session):
             if not self.pane.display and self.pane.shows_conversation:
                 self.terminal.enter_terminal()
-            self.window_state.show_success(explain_how_to_attach_to_session(line.caption, session))
+            self.machine_state.show_success(explain_how_to_attach_to_session(line.caption, session))
         else:
             outcome = await jump_to_tmux_pane(
                 self._screen.app, line.caption, session, show_way_back=not self._has_jumped
@@ -107,7 +107,7 @@ class PaneActions(ActionGroup):
                 self._has_jumped = True
                 self._seen.mark_seen(line, explicit=False)
             else:
-                self.window_state.show_command_result(outcome)
+                self.machine_state.show_command_result(outcome)
 
     def action_to_list(self) -> None:
         self.terminal.focus_list()
@@ -127,7 +127,7 @@ class PaneActions(ActionGroup):
         if not is_outside and self.pane.shows_result and self.pane.display:
             self.pane.leave_result()
         elif not is_outside:
-            has_log = transcript_for_agent(self.window_state, self.selection.selected_entry) is not None
+            has_log = transcript_for_agent(self.machine_state.dashboard, self.selection.selected_entry) is not None
             self.pane.show_conversation_or_terminal(
                 to_conversation=has_log and not (self.pane.shows_conversation and self.pane.display)
             )

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.mail.compose import ComposeScreen
     from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class ReplyActions(ActionGroup):
@@ -48,15 +48,15 @@ class ReplyActions(ActionGroup):
             self._selection.stop_auto_selecting_top_entry()
             self._prompt_bar.forward_action_to_prompt_box("back")
             self._terminal.focus_list()
-            await self._prompt_bar.open(get_prompt_draft(self.window_state, lines))
+            await self._prompt_bar.open(get_prompt_draft(self.machine_state, lines))
         elif takes_free_text and not self._selection.marked_entries:
             self._answerer.open_free_text_answer()
         else:
-            self._screen.app.push_screen(_make_message_dialog(self.window_state, self._selection))
+            self._screen.app.push_screen(_make_message_dialog(self.machine_state, self._selection))
 
     @in_worker(OPENING)
     async def open_prompt_draft(self, draft: Draft) -> None:
-        line = find_recipient_entry(self.window_state, draft.recipients[0])
+        line = find_recipient_entry(self.machine_state, draft.recipients[0])
         self._terminal.close_screens_and_select_entry(line.identity if line else "")
         await self._prompt_bar.open(draft)
 
@@ -79,7 +79,7 @@ def list_agents_to_prompt(selection: AgentSelection, *, accepts_free_text: bool)
     return [line] if line.agent.accepts_prompts else []
 
 
-def _make_message_dialog(window_state: WindowState, selection: AgentSelection) -> ComposeScreen:
+def _make_message_dialog(machine_state: MachineState, selection: AgentSelection) -> ComposeScreen:
     """Return the dialog for writing a message to the marked agents, or else to the selected one.
 
     Used for agents that cannot be sent a prompt, and for a question that a message can answer.
@@ -89,23 +89,23 @@ def _make_message_dialog(window_state: WindowState, selection: AgentSelection) -
     marked = selection.marked_entries
     if marked:
         handles = tuple(sorted(prefix_key_with_machine(line.machine, line.agent.address) for line in marked))
-        return compose.compose_to_many_recipients(window_state, handles, "They take no prompts, so this is a message")
+        return compose.compose_to_many_recipients(machine_state, handles, "They take no prompts, so this is a message")
     line = selection.get_selected_entry_or_raise()
-    window_state = selection.selected_agent_machine_state
-    question = _find_question_answerable_by_mail(window_state, line)
+    machine_state = selection.selected_agent_machine_state
+    question = _find_question_answerable_by_mail(machine_state, line)
     if question:
-        return compose.make_dialog_quoting_agent_question(window_state, line.agent.address, question)
+        return compose.make_dialog_quoting_agent_question(machine_state, line.agent.address, question)
     return compose.make_compose_dialog_for_address(
-        window_state, line.agent.address, "It cannot be prompted, so this is a message"
+        machine_state, line.agent.address, "It cannot be prompted, so this is a message"
     )
 
 
-def _find_question_answerable_by_mail(window_state: WindowState, line: AgentListEntry) -> str:
+def _find_question_answerable_by_mail(machine_state: MachineState, line: AgentListEntry) -> str:
     """Return the question that an agent is waiting on, if a message can answer it; otherwise "".
 
     A message cannot answer a dialog in the agent's terminal.
     """
     if line.why is not AttentionReason.BLOCKED or not line.agent.is_registered:
         return ""
-    verdict = line.agent.status(window_state.now())
+    verdict = line.agent.status(machine_state.now())
     return verdict.summary if verdict.fact == "question" or not line.agent.accepts_prompts else ""

@@ -16,24 +16,24 @@ class SeenWorkTracker:
 
     def __init__(self, screen: BaseScreen[None]) -> None:
         self._screen = screen
-        self._window_state = screen.window_state
+        self._machine_state = screen.machine_state
         self._history: list[str] = []
-        self._last_message = self._window_state.last_outcome
+        self._last_message = self._machine_state.dashboard.last_outcome
 
     def has_unseen_work(self, line: AgentListEntry) -> bool:
         """Return whether an agent has finished work that the user has not seen."""
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         return line.mark.unseen or line.agent.has_unseen_result(machine.now())
 
     @property
     def can_undo(self) -> bool:
         """Whether the last "seen" mark can be undone, which requires its agent to still be in the list."""
-        return bool(self._history and self._window_state.find_agent_list_entry(self._history[-1]))
+        return bool(self._history and self._machine_state.find_agent_list_entry(self._history[-1]))
 
     @property
     def is_showing_marked_seen_message(self) -> bool:
         """Whether the latest status message is still the one that said an agent was marked as seen."""
-        return self._window_state.last_outcome is self._last_message
+        return self._machine_state.dashboard.last_outcome is self._last_message
 
     def mark_seen(self, line: AgentListEntry | None, *, explicit: bool = True) -> None:
         """Mark an agent's finished work as seen.
@@ -41,7 +41,7 @@ class SeenWorkTracker:
         `explicit` is false for automatic marking, as when the user opens the agent's terminal. That is skipped if the
         engine is read-only, or if the agent runs on a different machine from that engine.
         """
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         fleet = machine.fleet
         check = line.agent.check if line else None
         if not explicit and check and check.state is CheckState.CHECKING:
@@ -55,21 +55,21 @@ class SeenWorkTracker:
             self._screen.start_worker(lambda: self._mark_agent_work_seen(line, explicit=explicit))
 
     async def _mark_agent_work_seen(self, line: AgentListEntry, *, explicit: bool) -> None:
-        window_state = self._window_state.machine_state_for_entry(line)
+        machine_state = self._machine_state.dashboard.get_machine(line)
         identity = line.identity
         self._history = [*(other for other in self._history if other != identity), identity]
         if line.mark.unseen:
-            window_state.update_agent_marks(identity, unseen=False)
-        if line.agent.has_unseen_result(window_state.now()):
-            outcome = await window_state.mark_turn_seen(line.agent)
+            machine_state.update_agent_marks(identity, unseen=False)
+        if line.agent.has_unseen_result(machine_state.now()):
+            outcome = await machine_state.mark_turn_seen(line.agent)
             if not outcome.succeeded:
                 self._history = [other for other in self._history if other != identity]
             if not (outcome.succeeded and line.agent.is_local):  # for another machine, this is only a request
-                window_state.show_command_result(outcome)
+                machine_state.show_command_result(outcome)
                 return
         if explicit and identity in self._history:
-            window_state.show_success(f"Marked {line.caption} as seen")
-        self._last_message = window_state.last_outcome
+            machine_state.show_success(f"Marked {line.caption} as seen")
+        self._last_message = machine_state.dashboard.last_outcome
         self._screen.update_key_hint_line()
 
     def undo_last_mark_seen(self) -> str:
@@ -78,5 +78,5 @@ class SeenWorkTracker:
         The list shows the work as unseen again, but the agent's state in the registry is not set back to `done`.
         """
         identity = self._history.pop()
-        self._window_state.update_agent_marks(identity, unseen=True)
+        self._machine_state.update_agent_marks(identity, unseen=True)
         return identity

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _FOLLOW_TOP_SECS = 3.0
 """How long the selection follows the top entry at startup, while terminals, sessions and mail are still being read."""
@@ -75,12 +75,12 @@ class AgentSelection:
     """
 
     def __init__(
-        self, window_state: WindowState, *, on_move: Callable[[], None], in_use: Callable[[], AgentListEntry | None]
+        self, machine_state: MachineState, *, on_move: Callable[[], None], in_use: Callable[[], AgentListEntry | None]
     ) -> None:
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._on_move = on_move
         self._in_use = in_use
-        self.lines = AgentList(window_state)
+        self.lines = AgentList(machine_state)
         self.filter = FilterLine("fleet")
         self.identity = ""
         """The id of the selected agent. It follows the cursor once the pane has been updated."""
@@ -100,17 +100,19 @@ class AgentSelection:
 
     @property
     def selected_entry(self) -> AgentListEntry | None:
-        return self.lines.entry_under_cursor or self._window_state.find_agent_list_entry(self.identity)
+        return self.lines.entry_under_cursor or self._machine_state.find_agent_list_entry(self.identity)
 
     @property
-    def selected_agent_machine_state(self) -> WindowState:
+    def selected_agent_machine_state(self) -> MachineState:
         """The window state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
-        has_choice = len(self._window_state.machines) > 1  # the key line asks hundreds of times for each update
-        return self._window_state.machine_state_for_entry(self.selected_entry if has_choice else None)
+        has_choice = (
+            len(self._machine_state.dashboard.machines) > 1
+        )  # the key line asks hundreds of times for each update
+        return self._machine_state.dashboard.get_machine(self.selected_entry if has_choice else None)
 
-    def find_machine_with_unread_mail(self) -> WindowState | None:
+    def find_machine_with_unread_mail(self) -> MachineState | None:
         """Return a machine on which the user has a message to read, preferably the selected agent's."""
-        machines = (self.selected_agent_machine_state, *self._window_state.machines.values())
+        machines = (self.selected_agent_machine_state, *self._machine_state.dashboard.machines.values())
         return next((machine for machine in machines if machine.unopened_message_count), None)
 
     def get_selected_entry_or_raise(self) -> AgentListEntry:
@@ -139,7 +141,11 @@ class AgentSelection:
     @property
     def marked_entries(self) -> list[AgentListEntry]:
         """The entries that the user has marked with `+`."""
-        return [line for line in map(self._window_state.find_agent_list_entry, self._window_state.marked) if line]
+        return [
+            line
+            for line in map(self._machine_state.find_agent_list_entry, self._machine_state.dashboard.marked)
+            if line
+        ]
 
     @property
     def marked_or_selected_entries(self) -> list[AgentListEntry]:
@@ -148,35 +154,35 @@ class AgentSelection:
 
     @property
     def entries_to_merge(self) -> list[AgentListEntry]:
-        return accepted.list_marked_or_accepted(self._window_state)
+        return accepted.list_marked_or_accepted(self._machine_state)
 
     def toggle_mark(self) -> None:
         """Mark or unmark the selected agent. Marking finished work also accepts it."""
-        state = self._window_state
+        state = self._machine_state
         line = self.get_selected_entry_or_raise()
         was_accepted = accepted.is_accepted(line)
         message = f"{line.caption} is no longer accepted" if was_accepted else ""
-        if line.identity in state.marked or was_accepted:
+        if line.identity in state.dashboard.marked or was_accepted:
             accepted.unmark(state, line)
         else:
-            state.marked.add(line.identity)
-            git = accepted.find_work_to_accept(state, line)
+            state.dashboard.marked.add(line.identity)
+            git = accepted.find_work_to_accept(state.dashboard, line)
             if git:
                 accepted.accept(state, line, git)
                 message = f"Marked, and accepted for the next merge. {key_label_for('mark')} takes that back"
         self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
-        state.show_success(message or _explain_marks(len(state.marked)))
+        state.show_success(message or _explain_marks(len(state.dashboard.marked)))
 
     def clear_filter_or_marks(self) -> None:
         if self.filter.display:
             self.filter.clear()
         else:
-            had_marks = bool(self._window_state.marked)
-            self._window_state.marked.clear()
+            had_marks = bool(self._machine_state.dashboard.marked)
+            self._machine_state.dashboard.marked.clear()
             if had_marks:
                 kept = ". What you accepted stays accepted" if self.entries_to_merge else ""
-                self._window_state.show_success(_explain_marks(0) + kept)
+                self._machine_state.show_success(_explain_marks(0) + kept)
             self.show_entries_matching_filter()
             self.lines.repaint()
 
@@ -193,8 +199,8 @@ class AgentSelection:
 
     def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
-        accepted.follow_changed_work(self._window_state)
-        fleet = self._window_state.fleet
+        accepted.follow_changed_work(self._machine_state)
+        fleet = self._machine_state.fleet
         everyone = self._list_entries()
         in_use = self._in_use()
         previous = in_use or self.selected_entry
@@ -216,8 +222,8 @@ class AgentSelection:
 
     def _list_entries(self) -> Mapping[str, AgentListEntry]:
         """Return all entries, without the user's own until there is a message or their inbox cannot be read."""
-        fleet = self._window_state.fleet
-        entries = self._window_state.all_agents.entries
+        fleet = self._machine_state.fleet
+        entries = self._machine_state.dashboard.all_agents.entries
         mail = fleet.get_mail(fleet.operator)
         if mail.total or mail.unseen_count or mail.count_status is MailCountStatus.FAULT or self._shows_empty_inbox:
             return entries
@@ -227,7 +233,7 @@ class AgentSelection:
         if not self.filter.text:
             return lines
         matching: set[str] = set()
-        for name, machine in self._window_state.machines.items():
+        for name, machine in self._machine_state.dashboard.machines.items():
             own = (line for line in lines.values() if line.machine == name)
             matching.update(
                 line.identity for line in filters.filter_agent_list(machine.fleet, own, self.filter.text, machine.now())
@@ -236,7 +242,7 @@ class AgentSelection:
 
     def _show_match_count(self, shown: Collection[AgentListEntry], total: int) -> None:
         """Show how many entries the filter matches, and warn if it hides agents that need the user."""
-        hidden = self._window_state.all_agents.needs - overview.count_agents_needing_user(shown)
+        hidden = self._machine_state.dashboard.all_agents.needs - overview.count_agents_needing_user(shown)
         text = f"{len(shown)} of {total}"
         style = "$second"
         if hidden:
@@ -261,7 +267,7 @@ class AgentSelection:
 
     def select_entry(self, key: str) -> None:
         """Select the agent with this id. If the list filter hides it, clear the filter."""
-        line = self._window_state.find_agent_list_entry(key)
+        line = self._machine_state.find_agent_list_entry(key)
         if line:
             if line.agent.is_user and not line.why:
                 self._shows_empty_inbox = True
@@ -275,7 +281,7 @@ class AgentSelection:
 
     def select_entry_named_by_filter(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""
-        lines = self._window_state.all_agents.entries
+        lines = self._machine_state.dashboard.all_agents.entries
         named = [key for key in self.lines.line_keys if key in lines and lines[key].name == self.filter.text]
         if named:
             self.select_entry(named[0])
@@ -292,13 +298,13 @@ class AgentSelection:
     def select_next_agent_after_answer(self) -> None:
         """After an answer, select the next open question, even a skipped one. Without one, the selection stays."""
         self._last_step = NextAgentChoice()
-        line = self._window_state.find_agent_list_entry(self.find_next_waiting_agent(shown_only=True))
+        line = self._machine_state.find_agent_list_entry(self.find_next_waiting_agent(shown_only=True))
         if line and self._has_open_question(line):
             self.select_entry(line.identity)
         self.by_user = False
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:
-        lines = self._window_state.all_agents.entries
+        lines = self._machine_state.dashboard.all_agents.entries
         waiting = (line for line in lines.values() if line.why)
         candidates = {self.selected_entry_key, *(line.identity for line in waiting)}
         agents = []
@@ -313,7 +319,7 @@ class AgentSelection:
         return choose_next_agent(agents, selected, skipped)
 
     def _has_open_question(self, line: AgentListEntry) -> bool:
-        machine = self._window_state.machine_state_for_entry(line)
+        machine = self._machine_state.dashboard.get_machine(line)
         return line.why is AttentionReason.BLOCKED and machine.get_time_user_answered_agent(line.agent) is None
 
 

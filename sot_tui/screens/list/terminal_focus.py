@@ -61,7 +61,7 @@ class TerminalFocusController:
         redraw: Callable[[], None],
     ) -> None:
         self._screen = screen
-        self._window_state = screen.window_state
+        self._machine_state = screen.machine_state
         self._selection = selection
         self._cockpit = cockpit
         self._pane = cockpit.pane
@@ -80,7 +80,10 @@ class TerminalFocusController:
 
     def build_leave_hints(self) -> list[tuple[Content, str]]:
         """Return the key line for typing into a terminal, where only the keys that leave it are the dashboard's."""
-        keys = " or ".join(map(reserved_keys.format_key, self._window_state.keys.leave_terminal_keys)) or "click here:"
+        keys = (
+            " or ".join(map(reserved_keys.format_key, self._machine_state.dashboard.keys.leave_terminal_keys))
+            or "click here:"
+        )
         back = format_key_hint(keys, f"back to the {self.origin.name}")
         rest = Content.styled(f"every other key goes to the {classify_terminal_program(self._pane.view.row)}", "$faint")
         fits = back.cell_length + rest.cell_length + 4 <= self._screen.app.size.width
@@ -127,7 +130,7 @@ class TerminalFocusController:
         """Tell the engine, so that it leaves the task's agent running. For a resting one, this would resume it."""
         line = self._selection.selected_entry
         if line and line.agent.row and (line.agent.task or line.agent.check) and not line.agent.is_resting:
-            client = self._window_state.machine_state_for_entry(line).client
+            client = self._machine_state.dashboard.get_machine(line).client
             self._screen.start_worker(partial(client.run_command, EnterTask(line.agent.row.id)))
 
     def toggle_full_screen(self) -> None:
@@ -182,20 +185,20 @@ class TerminalFocusController:
         if key:
             self.close_screens_and_select_entry(key)
         else:
-            self._window_state.show_success(format_no_waiting_agents_text(self._window_state))
+            self._machine_state.show_success(format_no_waiting_agents_text(self._machine_state))
 
     def open_terminal_grid(self, previous: tuple[str, ...] = ()) -> None:
         """Show several terminals side by side, and enter the one that the user picks."""
         from sot_tui.screens.terminals.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
         def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
-            if picked and self._window_state.find_agent_list_entry(picked[0]):
+            if picked and self._machine_state.find_agent_list_entry(picked[0]):
                 self._selection.select_entry(picked[0])
                 self.enter_terminal(origin=TerminalLeaveDestination(wall=tuple(picked[1])))
 
         self.focus_list()
         self._screen.app.push_screen(
-            TerminalGridScreen(self._window_state, self._selection.identity, list(previous)), enter_picked_terminal
+            TerminalGridScreen(self._machine_state, self._selection.identity, list(previous)), enter_picked_terminal
         )
 
     def sync_focus_with_terminal_pane(self) -> None:
@@ -211,13 +214,13 @@ class TerminalFocusController:
         if has_moved or (view.is_typing and not can_keep_typing):
             if view.is_typing and not (has_moved and selection.by_user):
                 self.ignore_keys_until_typing_stops()
-                self._window_state.show_success(self._explain_why_typing_ended(has_moved=has_moved))
+                self._machine_state.show_success(self._explain_why_typing_ended(has_moved=has_moved))
             self.leave_terminal()
             return
         if screen.focused in {None, view, pane.conversation} - {pane.visible_terminal_or_conversation}:
             screen.set_focus(pane.visible_terminal_or_conversation)
         if view.is_typing:
-            owner = f"{self._window_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
+            owner = f"{self._machine_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
             view.queue_resize_to_dashboard_size(
                 self._cockpit.get_focused_terminal_size(self._cockpit.count_covered_rows()), owner
             )
@@ -229,7 +232,7 @@ class TerminalFocusController:
     def _explain_why_typing_ended(self, *, has_moved: bool) -> str:
         outage = self._selection.selected_agent_machine_state.outage
         if outage:
-            return outage.format_headline_and_reason(self._window_state.local_machine_time())
+            return outage.format_headline_and_reason(self._machine_state.dashboard.now())
         if not has_moved and self._selection.can_type_into_terminal():
             return f"That terminal does not answer. Press {key_label_for('open')} to try again"
         return "That terminal has closed"

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.machines.client import LateCommandResultNotice, RemoteEngineClient
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
     from sot_tui.wire.machines.stored import RemoteMachine
 
 POLL_SECS = 5.0
@@ -27,7 +27,7 @@ class MachineConnections:
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         home: CommHome,
         environ: Mapping[str, str],
         changed: Callable[[], None],
@@ -39,14 +39,14 @@ class MachineConnections:
 
         `why_not_user` lets tests replace the check that the user, and not an agent, started this process.
         """
-        self._window_state = window_state
+        self._machine_state = machine_state
         self.home = home
         self.environ = environ
         self._changed = changed
         self._readonly = readonly
         self._why_not_user = why_not_user
         self.clients: dict[str, RemoteEngineClient] = {}
-        window_state.is_loading_machines = True
+        machine_state.dashboard.is_loading_machines = True
         self._reloading = asyncio.Lock()
         self._draft_tasks: set[asyncio.Task[None]] = set()
 
@@ -56,8 +56,8 @@ class MachineConnections:
 
         machine = stored.find_machine(stored.list_machines(self.home, self.environ), host) or stored.parse_machine(host)
         self._add_client_for_remote_machine(machine)
-        self._window_state.only_machine = machine.name
-        self._window_state.is_loading_machines = False
+        self._machine_state.dashboard.only_machine = machine.name
+        self._machine_state.dashboard.is_loading_machines = False
 
     async def keep_in_sync_with_machine_list(self, after: asyncio.Event) -> None:
         """Wait for the event `after`, then poll the user's list of machines and connect or disconnect to match it.
@@ -67,36 +67,41 @@ class MachineConnections:
         try:
             await after.wait()
             while True:
-                if not self._window_state.only_machine:
+                if not self._machine_state.dashboard.only_machine:
                     await self.reload_machine_list()
                 await asyncio.sleep(POLL_SECS)
         finally:
             await asyncio.gather(*(client.close() for client in self.clients.values()))
 
     async def reload_machine_list(self) -> None:
-        state = self._window_state
+        state = self._machine_state
         async with self._reloading:
             before = self._summarize_machine_list()
             try:
-                machines, state.machines_not_shown = await asyncio.to_thread(self._read_machine_list)
+                machines, state.dashboard.machines_not_shown = await asyncio.to_thread(self._read_machine_list)
             except SotError as error:
-                state.machine_list_error = error.message
+                state.dashboard.machine_list_error = error.message
             else:
-                state.machine_list_error = ""
+                state.dashboard.machine_list_error = ""
                 # A machine whose settings have changed is removed here too, and added again below.
                 for name in [name for name, client in self.clients.items() if client.machine not in machines]:
-                    state.remove_machine(name)
+                    state.dashboard.remove_machine(name)
                     await self.clients.pop(name).close()
                 for machine in machines:
                     if machine.name not in self.clients:
                         self._add_client_for_remote_machine(machine)
-            state.is_loading_machines = False
+            state.dashboard.is_loading_machines = False
             if before != self._summarize_machine_list():
                 self._changed()
 
     def _summarize_machine_list(self) -> tuple[object, ...]:
-        state = self._window_state
-        return state.is_loading_machines, state.machine_list_error, state.machines_not_shown, tuple(self.clients)
+        state = self._machine_state
+        return (
+            state.dashboard.is_loading_machines,
+            state.dashboard.machine_list_error,
+            state.dashboard.machines_not_shown,
+            tuple(self.clients),
+        )
 
     def _read_machine_list(self) -> tuple[tuple[RemoteMachine, ...], tuple[str, ...]]:
         from sot_tui.wire.machines import stored  # noqa: PLC0415  (not in the first frame)
@@ -114,7 +119,7 @@ class MachineConnections:
             self.home, self.environ, machine, readonly=self._readonly, why_not_user=self._why_not_user
         )
         self.clients[machine.name] = client
-        state = self._window_state.add_machine(machine.name, client)
+        state = self._machine_state.dashboard.add_machine(machine.name, client)
 
         def update_outage_from_connection_status() -> None:
             status = client.status
@@ -132,10 +137,12 @@ class MachineConnections:
         update_outage_from_connection_status()
         client.start()
 
-    def _show_interrupted_command_result(self, state: WindowState, notice: LateCommandResultNotice) -> None:
+    def _show_interrupted_command_result(self, state: MachineState, notice: LateCommandResultNotice) -> None:
         """Show the result of a command that was interrupted by a lost connection."""
         state.show_command_result(CommandOutcome(notice.succeeded, notice.text))
         if notice.ran and notice.succeeded:
-            task = asyncio.create_task(update_drafts_after_late_success(state.drafts, state.machine, notice.command))
+            task = asyncio.create_task(
+                update_drafts_after_late_success(state.dashboard.drafts, state.name, notice.command)
+            )
             self._draft_tasks.add(task)
             task.add_done_callback(self._draft_tasks.discard)

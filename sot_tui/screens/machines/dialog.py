@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.screens.machines.connections import MachineConnections
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
     from sot_tui.wire.machines.stored import RemoteMachine
 
 _NAME_CELLS = 16
@@ -45,8 +45,8 @@ class MachinesDialog(Dialog[str]):
     MachinesDialog #machine-note { height: auto; max-height: 4; }
     """
 
-    def __init__(self, window_state: WindowState, connections: MachineConnections) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, connections: MachineConnections) -> None:
+        super().__init__(machine_state)
         self._connections = connections
         self._busy_with = ""
         """What is being done right now, such as installing."""
@@ -56,7 +56,7 @@ class MachinesDialog(Dialog[str]):
             yield show.make_text_line("Machines", "b")
             yield LineList(self._paint_entry, id="machines")
             yield show.SanitizedTextWidget(id="machine-note")
-            yield StatusMessageLine(self.window_state)
+            yield StatusMessageLine(self.machine_state)
             yield KeyHintLine(KeyContext.MACHINES)
 
     @property
@@ -67,7 +67,7 @@ class MachinesDialog(Dialog[str]):
     def refresh_on_clock_tick(self) -> None:
         if self.is_open:
             machines = self.get_cached_child("machines", LineList)
-            machines.set_line_keys((*self._connections.clients, *self.window_state.machines_not_shown))
+            machines.set_line_keys((*self._connections.clients, *self.dashboard.machines_not_shown))
             machines.repaint()
             self.set_widget_line("machine-note", self._describe_selected_machine(), "$second")
             self.update_key_hint_line()
@@ -80,8 +80,8 @@ class MachinesDialog(Dialog[str]):
         connections = self._connections
         if self._busy_with:
             return self._busy_with
-        if self.window_state.machine_list_error:
-            return self.window_state.machine_list_error
+        if self.dashboard.machine_list_error:
+            return self.dashboard.machine_list_error
         client = connections.clients.get(name)
         if client:
             return client.status.reason or f"ssh {client.machine.target}  {client.status.version}"
@@ -96,15 +96,15 @@ class MachinesDialog(Dialog[str]):
         )
 
     def _paint_entry(self, name: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        state = self.window_state.machines.get(name)
+        state = self.dashboard.machines.get(name)
         if state is None:
             status = "its agents are not shown"
             style = "dim"
         elif state.outage:
-            status = state.outage.format_short_status(state.local_machine_time()).removeprefix(f"{name} ")
+            status = state.outage.format_short_status(state.dashboard.now()).removeprefix(f"{name} ")
             style = "warn"
         else:
-            count = sum(entry.machine == name for entry in state.all_agents.entries.values())
+            count = sum(entry.machine == name for entry in state.dashboard.all_agents.entries.values())
             status = f"connected · {pluralize(count, 'agent')}"
             style = "second"
         return (
@@ -119,12 +119,12 @@ class MachinesDialog(Dialog[str]):
             return reason
         if self._busy_with or name == "add":
             return self._busy_with
-        state = self.window_state.machines.get(self._selected_machine_name) if self._selected_machine_name else None
+        state = self.dashboard.machines.get(self._selected_machine_name) if self._selected_machine_name else None
         if state is None:
             return f"Press {key_label_for('add', KeyContext.MACHINES)} to add a machine first"
         if name == "new_agent" and state.outage:
-            return state.outage.format_headline_and_reason(state.local_machine_time())
-        return f"{state.machine} is connected" if name == "reconnect" and not state.outage else ""
+            return state.outage.format_headline_and_reason(state.dashboard.now())
+        return f"{state.name} is connected" if name == "reconnect" and not state.outage else ""
 
     def action_back(self) -> None:
         self.dismiss("")
@@ -134,7 +134,7 @@ class MachinesDialog(Dialog[str]):
 
     def action_reconnect(self) -> None:
         self._connections.clients[self._selected_machine_name].reconnect_now()
-        self.window_state.show_success(f"Connecting to {self._selected_machine_name} …")
+        self.machine_state.show_success(f"Connecting to {self._selected_machine_name} …")
 
     @work(group="machine", exit_on_error=False)
     async def action_remove(self) -> None:
@@ -142,7 +142,7 @@ class MachinesDialog(Dialog[str]):
         connections = self._connections
         facts = (("Here", "Its agents leave the list."), ("There", "Nothing changes: its agents keep running."))
         if await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, f"Remove {name}?", facts, "Remove")
+            ConfirmDialog(self.machine_state, f"Remove {name}?", facts, "Remove")
         ):
             try:
                 await asyncio.to_thread(stored.remove_machine, connections.home, connections.environ, name)
@@ -150,14 +150,14 @@ class MachinesDialog(Dialog[str]):
                 self._show_failure(f"{name} was not removed", error)
             else:
                 await connections.reload_machine_list()
-                self.window_state.show_success(f"Removed {name}")
+                self.machine_state.show_success(f"Removed {name}")
 
     @work(group="machine", exit_on_error=False)
     async def action_add(self) -> None:
         suggestion = (
-            self._selected_machine_name if self._selected_machine_name in self.window_state.machines_not_shown else ""
+            self._selected_machine_name if self._selected_machine_name in self.dashboard.machines_not_shown else ""
         )
-        machine = await self.push_screen_and_await_result(SshDestinationDialog(self.window_state, suggestion))
+        machine = await self.push_screen_and_await_result(SshDestinationDialog(self.machine_state, suggestion))
         if machine:
             # The app owns the worker, so that closing this dialog does not abandon an installation.
             self.app.run_worker(self._add_machine(machine), group="machine", exit_on_error=False)
@@ -175,7 +175,7 @@ class MachinesDialog(Dialog[str]):
             if self.is_open and not install and isinstance(error, NotInstalledOnMachine | LoginFailed):
                 await self._offer_install_or_ssh_login(machine, error)
         else:
-            self.window_state.show_success(f"Added {machine.name}")
+            self.machine_state.show_success(f"Added {machine.name}")
         finally:
             self._show_progress("")
         if app.is_running:
@@ -184,19 +184,19 @@ class MachinesDialog(Dialog[str]):
     async def _offer_install_or_ssh_login(self, machine: RemoteMachine, error: SotError) -> None:
         if isinstance(error, NotInstalledOnMachine):
             facts = (("Why", error.message), ("Install", "This version, in your home folder there."))
-            dialog = ConfirmDialog(self.window_state, f"Install sot-tui on {machine.name}?", facts, "Install")
+            dialog = ConfirmDialog(self.machine_state, f"Install sot-tui on {machine.name}?", facts, "Install")
             if await self.push_screen_and_await_result(dialog):
                 await self._add_machine(machine, install=True)
             return
         facts = (("Why", error.message), ("Log in", "ssh asks you in this terminal, for example for a passphrase."))
         if await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, f"Log in to {machine.name}?", facts, "Log in")
+            ConfirmDialog(self.machine_state, f"Log in to {machine.name}?", facts, "Log in")
         ):
             command = [sys.executable, "-P", "-m", "sot_tui", "machine", "add", machine.target]
             if await editor.suspend_dashboard_and_run_program(self.app, command):
-                self.window_state.show_error(f"Not added. To see why, run: sot-tui machine add {machine.target}")
+                self.machine_state.show_error(f"Not added. To see why, run: sot-tui machine add {machine.target}")
             else:
-                self.window_state.show_success(f"Added {machine.name}")
+                self.machine_state.show_success(f"Added {machine.name}")
 
     def _show_progress(self, text: str) -> None:
         self._busy_with = text
@@ -204,7 +204,7 @@ class MachinesDialog(Dialog[str]):
 
     def _show_failure(self, headline: str, error: SotError | OSError) -> None:
         reason = error.message if isinstance(error, SotError) else describe_error(error)
-        self.window_state.show_error(f"{headline}: {reason}")
+        self.machine_state.show_error(f"{headline}: {reason}")
 
 
 class SshDestinationDialog(Dialog["RemoteMachine | None"]):
@@ -216,15 +216,15 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
     SshDestinationDialog TextField#host { background: $foreground 10%; margin: 0 0 1 0; }
     """
 
-    def __init__(self, window_state: WindowState, suggestion: str) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, suggestion: str) -> None:
+        super().__init__(machine_state)
         self._suggestion = suggestion
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
             yield show.make_text_line("Add a machine", "b")
             yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
-            yield StatusMessageLine(self.window_state)
+            yield StatusMessageLine(self.machine_state)
             yield KeyHintLine(KeyContext.ADD_MACHINE)
 
     @on(Input.Submitted)
@@ -232,4 +232,4 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
         try:
             self.dismiss(stored.parse_machine(self.get_cached_child("host", TextField).value.strip()))
         except SotError as error:
-            self.window_state.show_error(error.message)
+            self.machine_state.show_error(error.message)

@@ -8,17 +8,17 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.values import RegistryReadStatus
 
 if TYPE_CHECKING:
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 
-def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
+def describe_machines_with_stale_data(dashboard: DashboardState) -> list[str]:
     """Return a short problem text, such as "atlas: locked", for each machine whose agents may be out of date.
 
     An agent on such a machine could be waiting for the user without the list showing it.
     """
-    now = window_state.local_machine_time()
-    problems = ["list of machines unreadable"] if window_state.machine_list_error else []
-    for name, state in window_state.machines.items():
+    now = dashboard.now()
+    problems = ["list of machines unreadable"] if dashboard.machine_list_error else []
+    for name, state in dashboard.machines.items():
         if state.outage:
             problems.append(state.outage.format_short_status(now))
         # This machine has the empty name, and is left out here.
@@ -31,11 +31,13 @@ def describe_machines_with_stale_data(window_state: WindowState) -> list[str]:
     return problems
 
 
-def format_no_waiting_agents_text(window_state: WindowState) -> str:
+def format_no_waiting_agents_text(machine_state: MachineState) -> str:
     """Return the text shown when no agent needs the user.
 
     If some machine's agents cannot be checked, the more cautious "No known needs" is used.
     """
     return (
-        "No known needs" if describe_machines_with_stale_data(window_state) else overview.format_waiting_agent_count(0)
+        "No known needs"
+        if describe_machines_with_stale_data(machine_state.dashboard)
+        else overview.format_waiting_agent_count(0)
     )

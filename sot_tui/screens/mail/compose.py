@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.timer import Timer
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 PASTE_TRUNCATED_MESSAGE = (
     f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
@@ -70,46 +70,46 @@ _MAX_ADDRESS_CHARS = 65
 """The longest handle, and a leading `@`."""
 
 
-def make_compose_dialog_for_address(window_state: WindowState, handle: str, note: str = "") -> ComposeScreen:
-    return _make_dialog(window_state, Draft(make_draft_key_for_recipient(handle), to=handle), note)
+def make_compose_dialog_for_address(machine_state: MachineState, handle: str, note: str = "") -> ComposeScreen:
+    return _make_dialog(machine_state, Draft(make_draft_key_for_recipient(handle), to=handle), note)
 
 
-def make_dialog_quoting_agent_question(window_state: WindowState, handle: str, question: str) -> ComposeScreen:
+def make_dialog_quoting_agent_question(machine_state: MachineState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
     quote = "\n".join(map(_quote_line, question.split("\n")))
     text = f"@{handle} asks:\n{quote}\n\n"
     about = _shorten_to_first_line(question)
     draft = Draft(make_draft_key_for_recipient(handle), to=handle, text=text, about=about, prefill=text)
-    return _make_dialog(window_state, draft)
+    return _make_dialog(machine_state, draft)
 
 
-def compose_new_message(window_state: WindowState) -> ComposeScreen:
+def compose_new_message(machine_state: MachineState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
-    return _make_dialog(window_state, Draft(make_draft_key_for_recipient("")))
+    return _make_dialog(machine_state, Draft(make_draft_key_for_recipient("")))
 
 
-def compose_reply(window_state: WindowState, message: InboxMessage) -> ComposeScreen:
+def compose_reply(machine_state: MachineState, message: InboxMessage) -> ComposeScreen:
     """Return a compose dialog that quotes the message being replied to."""
     text = quote_message(message)
     about = _shorten_to_first_line(message.text.lstrip("\n"))
     draft = Draft(make_draft_key_for_reply(message), to=message.sender, text=text, about=about, prefill=text)
-    return _make_dialog(window_state, draft)
+    return _make_dialog(machine_state, draft)
 
 
-def compose_broadcast(window_state: WindowState) -> ComposeScreen:
-    return _make_dialog(window_state, Draft(BROADCAST_SLOT, to_all=True))
+def compose_broadcast(machine_state: MachineState) -> ComposeScreen:
+    return _make_dialog(machine_state, Draft(BROADCAST_SLOT, to_all=True))
 
 
-def compose_to_many_recipients(window_state: WindowState, handles: tuple[str, ...], note: str) -> ComposeScreen:
+def compose_to_many_recipients(machine_state: MachineState, handles: tuple[str, ...], note: str) -> ComposeScreen:
     """Return a compose dialog that sends the same message to each of several recipients."""
     # The recipients may be on different machines, so this draft belongs to none of them.
     new_draft = Draft(make_draft_key_for_many_recipients(handles), to_all=True, recipients=handles)
-    return ComposeScreen(window_state, window_state.drafts.get_or_add_draft(new_draft), note)
+    return ComposeScreen(machine_state, machine_state.dashboard.drafts.get_or_add_draft(new_draft), note)
 
 
-def _make_dialog(window_state: WindowState, new_draft: Draft, note: str = "") -> ComposeScreen:
+def _make_dialog(machine_state: MachineState, new_draft: Draft, note: str = "") -> ComposeScreen:
     """Return a dialog for `new_draft`, or for the unsent draft that this machine already has in the same slot."""
-    return ComposeScreen(window_state, window_state.get_or_add_machine_draft(new_draft), note)
+    return ComposeScreen(machine_state, machine_state.get_or_add_machine_draft(new_draft), note)
 
 
 def _shorten_to_first_line(text: str) -> str:
@@ -144,9 +144,9 @@ class ComposeScreen(Dialog[None]):
     KEY_CONTEXT = KeyContext.COMPOSE
     AUTO_FOCUS = ""
 
-    def __init__(self, window_state: WindowState, draft: Draft, note: str = "") -> None:
+    def __init__(self, machine_state: MachineState, draft: Draft, note: str = "") -> None:
         """Create the dialog for editing `draft`. `note` is shown above the text, unless the message is a reply."""
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._draft = draft
         self._note = note
         self._needs_recipient = not draft.to and not draft.to_all
@@ -201,7 +201,7 @@ class ComposeScreen(Dialog[None]):
         if draft.is_sent_separately_to_many:
             return Content.styled(f"Write to {pluralize(len(draft.recipients), 'agent')}", "b")
         where = ""
-        if len(self.window_state.machines) > 1:
+        if len(self.dashboard.machines) > 1:
             where = f" on {draft.sending_machine_name or 'this machine'}"
         if draft.to_all:
             title = "Write to all agents"
@@ -216,7 +216,7 @@ class ComposeScreen(Dialog[None]):
     def on_unmount(self) -> None:
         """Save the draft, however the dialog was closed."""
         self._draft.is_editing = False
-        self.app.run_worker(self.window_state.drafts.save(self._draft), group="keep", exit_on_error=False)
+        self.app.run_worker(self.dashboard.drafts.save(self._draft), group="keep", exit_on_error=False)
 
     def refresh_from_agent_snapshot(self) -> None:
         """Update the address suggestions and the recipient's online status."""
@@ -232,11 +232,11 @@ class ComposeScreen(Dialog[None]):
 
     def _format_recipient_status(self) -> Content:
         """Return the line below the recipient field, which says before sending whether the message can arrive."""
-        fleet = self.window_state.fleet
-        now = self.window_state.now()
-        outage = self.window_state.outage
+        fleet = self.machine_state.fleet
+        now = self.machine_state.now()
+        outage = self.machine_state.outage
         if outage:
-            status = outage.format_short_status(self.window_state.local_machine_time())
+            status = outage.format_short_status(self.dashboard.now())
             key = key_label_for("back", KeyContext.COMPOSE)
             return show.make_sanitized_content(f"{status}; {key} keeps the draft", "$warning")
         if self._draft.is_sent_separately_to_many:
@@ -270,14 +270,14 @@ class ComposeScreen(Dialog[None]):
         typed = _parse_handle(field.value)
         matches = []
         if field.has_focus:
-            matches = suggest_recipient_handles(self.window_state.fleet, typed, self.window_state.now())
+            matches = suggest_recipient_handles(self.machine_state.fleet, typed, self.machine_state.now())
         # An address that is already typed in full needs no suggestion.
         self._suggestions.show_suggestions([] if matches == [typed] else matches, _SUGGESTION_LINES)
 
     def _paint_suggestion(self, handle: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        fleet = self.window_state.fleet
-        now = self.window_state.now()
-        entry = self.window_state.find_agent_list_entry(handle)
+        fleet = self.machine_state.fleet
+        now = self.machine_state.now()
+        entry = self.machine_state.find_agent_list_entry(handle)
         if entry is None:
             return ()
         name_width = min(_MAX_HANDLE_CELLS, max(_MIN_HANDLE_CELLS, width // 2))
@@ -306,7 +306,7 @@ class ComposeScreen(Dialog[None]):
             case _:
                 self._sync_recipient_field()
                 # Enter keeps an exact address, even if a longer one is suggested.
-                if self._draft.to not in self.window_state.fleet.registry_entries:
+                if self._draft.to not in self.machine_state.fleet.registry_entries:
                     self._suggestions.accept_selected_suggestion()
                 self.set_focus(self.get_cached_child("compose-text", TextBox))
         return True
@@ -355,12 +355,12 @@ class ComposeScreen(Dialog[None]):
 
     @work(group="keep", exit_on_error=False)
     async def _save_draft(self) -> None:
-        await self.window_state.drafts.save(self._draft)
+        await self.dashboard.drafts.save(self._draft)
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:
         """Edit the draft in the user's external editor."""
-        error = await self.get_cached_child("compose-text", TextBox).edit_in_editor(self.window_state)
+        error = await self.get_cached_child("compose-text", TextBox).edit_in_editor(self.machine_state)
         self._show_error(error)
 
     def action_new_line(self) -> None:
@@ -368,10 +368,10 @@ class ComposeScreen(Dialog[None]):
 
     def _list_destinations(self) -> list[Destination]:
         """Return the agent for which the text box attaches files: the recipient, if it runs on this machine."""
-        entry = self.window_state.find_agent_list_entry(self._draft.to)
+        entry = self.machine_state.find_agent_list_entry(self._draft.to)
         if entry is None or not entry.agent.is_local:
             return []
-        return [Destination(self.window_state.client, PromptTarget(self._draft.to))]
+        return [Destination(self.machine_state.client, PromptTarget(self._draft.to))]
 
     # -- sending -------------------------------------------------------------------------------------------------------
 
@@ -394,7 +394,7 @@ class ComposeScreen(Dialog[None]):
     def action_back(self) -> None:
         """Close the dialog, and delete the draft if it is empty."""
         if self._draft.is_empty and not self._draft.sending:
-            self.app.run_worker(self.window_state.drafts.delete(self._draft), group="keep", exit_on_error=False)
+            self.app.run_worker(self.dashboard.drafts.delete(self._draft), group="keep", exit_on_error=False)
         self._draft.is_editing = False  # set now, because the screen below is shown before this one unmounts
         self.dismiss()
 
@@ -413,8 +413,8 @@ class ComposeScreen(Dialog[None]):
 
     @work(group="ask", exclusive=True, exit_on_error=False)
     async def _confirm_and_broadcast(self) -> None:
-        fleet = self.window_state.fleet
-        now = self.window_state.now()
+        fleet = self.machine_state.fleet
+        now = self.machine_state.now()
         recipients = list_broadcast_recipients(fleet, self._draft)
         if not recipients:
             self._show_error("Not sent: there is nobody to write to")
@@ -424,7 +424,7 @@ class ComposeScreen(Dialog[None]):
         lines = [("Online", f"{len(recipients) - len(offline)} will get it")]
         if offline:
             lines.append(("Offline", f"{len(offline)} will not ({', '.join(offline)})"))
-        dialog = ConfirmDialog(self.window_state, question, tuple(lines), "Send to all")
+        dialog = ConfirmDialog(self.machine_state, question, tuple(lines), "Send to all")
         if await self.push_screen_and_await_result(dialog):
             self._start_sending()
 
@@ -433,7 +433,7 @@ class ComposeScreen(Dialog[None]):
         self.app.run_worker(self._send_draft(), group="send", exit_on_error=False)
 
     async def _send_draft(self) -> None:
-        sending = self.window_state.drafts.send_draft(self._draft)
+        sending = self.dashboard.drafts.send_draft(self._draft)
         # The draft counts as being sent only once the coroutine has started, so the progress is drawn after that.
         self.call_later(self._show_send_progress_or_error)
         succeeded = await sending
@@ -441,7 +441,7 @@ class ComposeScreen(Dialog[None]):
             self._show_send_progress_or_error()
             self.refresh_from_agent_snapshot()
         # A draft that was edited during the send is kept, and the dialog then stays open.
-        is_draft_kept = self.window_state.drafts.get(self._draft.slot) is self._draft
+        is_draft_kept = self.dashboard.drafts.get(self._draft.slot) is self._draft
         self._is_sent = succeeded and not is_draft_kept
         self._close_if_sent()
 

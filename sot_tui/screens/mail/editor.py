@@ -25,7 +25,7 @@ from sot_tui.screens import show
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 def split_editor_command(command: str) -> list[str] | str:
@@ -46,13 +46,13 @@ async def edit_file(app: App[None], command: str, path: str) -> str:
     return argv if isinstance(argv, str) else await suspend_dashboard_and_run_program(app, [*argv, path])
 
 
-async def edit_text(app: App[None], window_state: WindowState, text: str) -> tuple[str, str]:
+async def edit_text(app: App[None], machine_state: MachineState, text: str) -> tuple[str, str]:
     """Edit text in the external editor. Return the new text (or the original, if unreadable) and any error."""
-    editor_file = await window_state.client.run_command(CreateTempFileForEditor(text))
+    editor_file = await machine_state.client.run_command(CreateTempFileForEditor(text))
     if editor_file.error:
         return text, editor_file.error
-    error = await edit_file(app, window_state.editor, editor_file.path)
-    body = await window_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
+    error = await edit_file(app, machine_state.dashboard.editor, editor_file.path)
+    body = await machine_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
     if body.error:
         return text, error or body.error
     return show.sanitize_for_editing(body.text), error

@@ -27,7 +27,7 @@ from sot_tui.screens.widgets.lines import LineList, LineNumberKeys
 if TYPE_CHECKING:
     from textual.widget import AwaitMount
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 RETRY_SECS = 2.0
 """Delay before retrying a locked inbox; the same as the engine's tick."""
@@ -44,9 +44,9 @@ class InboxScreen(MessageListScreen):
     """
 
     def __init__(
-        self, window_state: WindowState, handle: str, *, at: int = 0, then: tuple[WindowState, str] | None = None
+        self, machine_state: MachineState, handle: str, *, at: int = 0, then: tuple[MachineState, str] | None = None
     ) -> None:
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self.handle = handle
         self._then = then
         self._initial_line = at
@@ -63,12 +63,12 @@ class InboxScreen(MessageListScreen):
 
     @property
     def is_users_own_inbox(self) -> bool:
-        return self.handle == self.window_state.fleet.operator
+        return self.handle == self.machine_state.fleet.operator
 
     @property
     def _should_mark_viewed_messages_read(self) -> bool:
         """Whether viewing this inbox marks its messages as read, by advancing its read cursor."""
-        return self.is_users_own_inbox and self.window_state.fleet.is_host
+        return self.is_users_own_inbox and self.machine_state.fleet.is_host
 
     def mailbox_owner_handle(self) -> str:
         return self.handle
@@ -95,7 +95,7 @@ class InboxScreen(MessageListScreen):
         """Start a new message. In an agent's inbox it is addressed to that agent."""
         if self.is_users_own_inbox:
             return super().action_compose()
-        return self.app.push_screen(compose.make_compose_dialog_for_address(self.window_state, self.handle))
+        return self.app.push_screen(compose.make_compose_dialog_for_address(self.machine_state, self.handle))
 
     def action_pane_left(self) -> None:
         """Move focus from the reading pane to the message list. If the list has focus already, close the inbox."""
@@ -114,7 +114,7 @@ class InboxScreen(MessageListScreen):
 
     def refresh_from_agent_snapshot(self) -> None:
         """Reload the inbox when its message counts change."""
-        if self.is_open and self._counts_at_load not in {None, self.window_state.fleet.get_mail(self.handle)}:
+        if self.is_open and self._counts_at_load not in {None, self.machine_state.fleet.get_mail(self.handle)}:
             self._load_inbox()
 
     def action_reload(self) -> None:
@@ -122,21 +122,21 @@ class InboxScreen(MessageListScreen):
 
     @work(group="read", exclusive=True, exit_on_error=False)
     async def _load_inbox(self) -> None:
-        self._counts_at_load = self.window_state.fleet.get_mail(self.handle)
-        page = await self.window_state.client.run_command(
+        self._counts_at_load = self.machine_state.fleet.get_mail(self.handle)
+        page = await self.machine_state.client.run_command(
             ReadInbox(self.handle, PAGE_SIZE, self._should_mark_viewed_messages_read)
         )
         if page.busy:
             # A locked inbox is retried, never skipped. The list and the cursor stay as they are.
-            self.window_state.show_error(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
+            self.machine_state.show_error(" ".join(page.notes) or "The inbox is busy; trying again in a moment")
             self.set_timer(RETRY_SECS, self._load_inbox)
             return
         if page.error and self._page.total:
-            self.window_state.show_error(page.error)  # keep the current list: unreadable does not mean empty
+            self.machine_state.show_error(page.error)  # keep the current list: unreadable does not mean empty
             return
         self._show_message_page(page)
         for note in page.notes:
-            self.window_state.show_error(note)
+            self.machine_state.show_error(note)
         if page.batch:
             self.call_after_refresh(self._advance_read_cursor, page)
 
@@ -146,8 +146,8 @@ class InboxScreen(MessageListScreen):
 
         Call this only after all of those messages have been shown in the list.
         """
-        outcome = await self.window_state.client.run_command(MarkMessageBatchRead(page.batch))
-        self.window_state.show_command_result(outcome)
+        outcome = await self.machine_state.client.run_command(MarkMessageBatchRead(page.batch))
+        self.machine_state.show_command_result(outcome)
         if outcome.succeeded and page.handle == self.handle:
             self._listed_up_to = page.total
             self.show_selected_message()
@@ -256,14 +256,14 @@ class InboxScreen(MessageListScreen):
             last = max(self._missing)
             # The page also takes some newer messages, in case the user scrolls back down.
             before = min(self._page.total, last + PAGE_SIZE // 4) + 1
-            page = await self.window_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, before=before))
+            page = await self.machine_state.client.run_command(ReadInbox(self.handle, PAGE_SIZE, before=before))
         finally:
             self._fetching = False
         if not self.is_open or page.handle != self.handle:
             return
         self._cache_message_page(page)
         if page.error:
-            self.window_state.show_error(page.error)
+            self.machine_state.show_error(page.error)
         if last not in self._messages:
             self._unavailable.add(last)
         self._missing.clear()

@@ -27,7 +27,7 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 if TYPE_CHECKING:
     from textual.widget import AwaitMount, Widget
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 MAX_RESULTS = 2000
 """Maximum number of search results."""
@@ -50,8 +50,8 @@ class _Broadcast(NamedTuple):
 class MailResultsScreen(MessageListScreen):
     """Base class for screens that list the results of one mail search."""
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
         self._messages: dict[str, InboxMessage] = {}
         self._progress = ""
         """Search progress for the title; empty once the search is complete."""
@@ -93,12 +93,12 @@ class MailResultsScreen(MessageListScreen):
 
     def refresh_from_agent_snapshot(self) -> None:
         """Repeat the search if any mail has changed."""
-        changed = self.window_state.fleet.mail is not self._mail_at_search
+        changed = self.machine_state.fleet.mail is not self._mail_at_search
         if (
             self.is_open
             and changed
             and not self._searching
-            and self.window_state.now() - self._searched_at >= REPEAT_SECS
+            and self.machine_state.now() - self._searched_at >= REPEAT_SECS
         ):
             self.run_search_and_show_results(fresh=False)
 
@@ -109,8 +109,8 @@ class MailResultsScreen(MessageListScreen):
         With `fresh`, results are shown as they arrive. Otherwise the old results stay until the search has finished.
         """
         self._searching = True
-        self._searched_at = self.window_state.now()
-        self._mail_at_search = self.window_state.fleet.mail
+        self._searched_at = self.machine_state.now()
+        self._mail_at_search = self.machine_state.fleet.mail
         try:
             await self._fetch_search_results_in_batches(fresh=fresh)
         finally:
@@ -126,10 +126,10 @@ class MailResultsScreen(MessageListScreen):
             self._messages = results
             self._show_results()
         while command is not None:
-            batch = await self.window_state.client.run_command(command)
+            batch = await self.machine_state.client.run_command(command)
             results |= {_make_message_list_key(message): message for message in batch.messages}
             for note in batch.notes:
-                self.window_state.show_error(note)
+                self.machine_state.show_error(note)
             position = batch.next
             if position is None or len(results) >= MAX_RESULTS:
                 self._progress = "" if position is None else f"stopped at {MAX_RESULTS:,}; add words to narrow it down"
@@ -172,8 +172,8 @@ class MailResultsScreen(MessageListScreen):
 class MailSearchScreen(MailResultsScreen):
     """Keyword search over all inboxes."""
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
         self._copies: dict[str, list[str]] = {}
         """The message keys behind each list entry. A broadcast has one per inbox."""
 
@@ -195,7 +195,7 @@ class MailSearchScreen(MailResultsScreen):
 
     def list_result_keys_in_display_order(self) -> list[str]:
         """Return the list keys, newest first, with all copies of a broadcast merged into one entry."""
-        me = self.window_state.fleet.operator
+        me = self.machine_state.fleet.operator
         self._copies = {}
         newest: dict[object, _Broadcast] = {}
         for key in super().list_result_keys_in_display_order():
@@ -277,7 +277,7 @@ class MailSearchScreen(MailResultsScreen):
         message = self.selected_message()
         if message is not None:
             self.mark_message_opened(message)
-            self.app.push_screen(InboxScreen(self.window_state, message.inbox, at=message.line))
+            self.app.push_screen(InboxScreen(self.machine_state, message.inbox, at=message.line))
 
     def action_search(self) -> AwaitMount | None:
         self.set_initial_focus()
@@ -290,8 +290,8 @@ class MailSearchScreen(MailResultsScreen):
 class SingleAddressMailScreen(MailResultsScreen):
     """Base class for screens that search the mail of one address (handle)."""
 
-    def __init__(self, window_state: WindowState, owner: str) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, owner: str) -> None:
+        super().__init__(machine_state)
         self._owner = owner
 
     def mailbox_owner_handle(self) -> str:
@@ -327,8 +327,8 @@ class SentMessagesScreen(SingleAddressMailScreen):
 class ThreadListScreen(SingleAddressMailScreen):
     """Lists everyone that one address (handle) has exchanged messages with, most recent first."""
 
-    def __init__(self, window_state: WindowState, owner: str) -> None:
-        super().__init__(window_state, owner)
+    def __init__(self, machine_state: MachineState, owner: str) -> None:
+        super().__init__(machine_state, owner)
         self._threads: dict[str, list[str]] = {}
         """The message keys for each peer, newest first."""
 
@@ -370,7 +370,7 @@ class ThreadListScreen(SingleAddressMailScreen):
         if peer is None:
             return
         messages = [self._messages[key] for key in self._threads[peer]]
-        self.app.push_screen(ThreadScreen(self.window_state, self._owner, peer, messages))
+        self.app.push_screen(ThreadScreen(self.machine_state, self._owner, peer, messages))
 
     def action_threads(self) -> None:
         self.dismiss()
@@ -379,15 +379,15 @@ class ThreadListScreen(SingleAddressMailScreen):
 class ThreadScreen(SingleAddressMailScreen):
     """Lists the messages exchanged with one correspondent (the peer), newest last."""
 
-    def __init__(self, window_state: WindowState, owner: str, peer: str, messages: list[InboxMessage]) -> None:
-        super().__init__(window_state, owner)
+    def __init__(self, machine_state: MachineState, owner: str, peer: str, messages: list[InboxMessage]) -> None:
+        super().__init__(machine_state, owner)
         self._peer = peer
         self._messages = {_make_message_list_key(message): message for message in messages}
 
     def load_initial_results(self) -> None:
         """Show the messages passed to the constructor, without searching again."""
-        self._searched_at = self.window_state.now()
-        self._mail_at_search = self.window_state.fleet.mail
+        self._searched_at = self.machine_state.now()
+        self._mail_at_search = self.machine_state.fleet.mail
         self._show_results()
         index = self.get_cached_child("index", LineList)
         if index.line_keys:

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from textual.widget import AwaitMount, Widget
 
     from sot_tui.engine.client import InboxMessage
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 MARK_OPENED_SECS = 1.0
 """A message counts as opened after being displayed this long, so scrolling past it does not open it."""
@@ -98,8 +98,8 @@ class MessageListScreen(BaseScreen[None]):
     NAME_CELLS: ClassVar[int] = 20
     """Maximum width of the sender or recipient column."""
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
         self._last_loaded: _LoadedBody | None = None
         self._shown: InboxMessage | None = None
         """The message in the reading pane."""
@@ -149,7 +149,7 @@ class MessageListScreen(BaseScreen[None]):
 
     def format_address_or_you(self, handle: str) -> str:
         """Return "you" for the user's own address (handle), and any other address unchanged."""
-        return "you" if handle and handle == self.window_state.fleet.operator else handle
+        return "you" if handle and handle == self.machine_state.fleet.operator else handle
 
     def get_reading_pane_placeholder(self) -> str:
         """Return the placeholder for the reading pane when no message is selected."""
@@ -159,10 +159,10 @@ class MessageListScreen(BaseScreen[None]):
 
     def compose(self) -> ComposeResult:
         yield MessageScreenTitle(id="mail-title")
-        yield StuckLockBanner(self.window_state)
+        yield StuckLockBanner(self.machine_state)
         yield from self.build_header_widgets()
         yield build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.MESSAGES)
 
     @property
@@ -181,7 +181,7 @@ class MessageListScreen(BaseScreen[None]):
         self.mark_opened_if_shown_long_enough()
 
     def mark_opened_if_shown_long_enough(self) -> None:
-        if self._shown and self.is_active and self.window_state.now() - self._shown_since >= MARK_OPENED_SECS:
+        if self._shown and self.is_active and self.machine_state.now() - self._shown_since >= MARK_OPENED_SECS:
             self.mark_message_opened(self._shown)
 
     # -- message list --------------------------------------------------------------------------------------------------
@@ -208,7 +208,7 @@ class MessageListScreen(BaseScreen[None]):
         symbol_style = "count" if symbol == show.NEW else "dim"
         first_line = show.sanitize(show.extract_first_unquoted_line(message.text))
         text_style = "dim" if self._should_dim_message(message) else ""
-        age = show.format_age(parse_timestamp(message.at), self.window_state.now())
+        age = show.format_age(parse_timestamp(message.at), self.machine_state.now())
         return (
             StyledTextSpan(show.fit_to_width(symbol, _SYMBOL_CELLS), symbol_style),
             fit_span(self.get_sender_or_recipient_label(message), name_width, self._name_style(message)),
@@ -229,7 +229,7 @@ class MessageListScreen(BaseScreen[None]):
         return message.opened and not self._is_in_users_inbox(message)
 
     def _is_in_users_inbox(self, message: InboxMessage) -> bool:
-        return message.inbox == self.window_state.fleet.operator
+        return message.inbox == self.machine_state.fleet.operator
 
     # -- reading pane --------------------------------------------------------------------------------------------------
 
@@ -245,7 +245,7 @@ class MessageListScreen(BaseScreen[None]):
             self._reading_pane.show_text("")
             return
         if not self._is_message_displayed(message):
-            self._shown_since = self.window_state.now()
+            self._shown_since = self.machine_state.now()
             self.get_cached_child("mail", SplitView).remove_class("reading")
         self._shown = message
         self._show_header(message)
@@ -259,7 +259,7 @@ class MessageListScreen(BaseScreen[None]):
 
     @work(group="body", exclusive=True, exit_on_error=False)
     async def _load_full_text(self, message: InboxMessage) -> None:
-        body = await self.window_state.client.run_command(ReadMessage(message))
+        body = await self.machine_state.client.run_command(ReadMessage(message))
         self._last_loaded = _LoadedBody(_message_id(message), body)
         if self._is_message_displayed(message) and self.is_open:
             self._show_message_body(message, body)
@@ -294,7 +294,7 @@ class MessageListScreen(BaseScreen[None]):
     def _list_header_fields(self, message: InboxMessage) -> list[tuple[str, str]]:
         """Return the header's (label, value) lines."""
         sender = self.format_address_or_you(message.sender) or "unknown"
-        if message.repo and message.sender != self.window_state.fleet.operator:
+        if message.repo and message.sender != self.machine_state.fleet.operator:
             sender += f" ({message.repo})"
         if message.kind is MessageKind.BROADCAST:
             recipient = "everybody"
@@ -303,7 +303,7 @@ class MessageListScreen(BaseScreen[None]):
         return [
             ("from", sender),
             ("to", recipient),
-            ("sent", _describe_time_sent(message, self.window_state.now())),
+            ("sent", _describe_time_sent(message, self.machine_state.now())),
             ("status", self._describe_delivery_status(message)),
         ]
 
@@ -311,12 +311,12 @@ class MessageListScreen(BaseScreen[None]):
         """Return the header as two (label, value) lines whose labels are empty."""
         sender = self.format_address_or_you(message.sender) or "?"
         recipient = self.format_address_or_you(message.to) or "all"
-        sent = _describe_time_sent(message, self.window_state.now())
+        sent = _describe_time_sent(message, self.machine_state.now())
         return [("", f"{sender} → {recipient}"), ("", f"{sent} · {self._describe_delivery_status(message)}")]
 
     def _describe_delivery_status(self, message: InboxMessage) -> str:
-        inbox_owner = get_roster(self.window_state.fleet).at_address(message.inbox)
-        has_ended = explanation.has_session_ended(inbox_owner, self.window_state.now())
+        inbox_owner = get_roster(self.machine_state.fleet).at_address(message.inbox)
+        has_ended = explanation.has_session_ended(inbox_owner, self.machine_state.now())
         return describe_delivery(message, ended=has_ended)
 
     # -- marking as opened ---------------------------------------------------------------------------------------------
@@ -328,7 +328,7 @@ class MessageListScreen(BaseScreen[None]):
 
     @work(group="mark", exit_on_error=False)
     async def _record_that_message_was_opened(self, message: InboxMessage) -> None:
-        await self.window_state.run_and_report(MarkMessageOpened(message))
+        await self.machine_state.run_and_report(MarkMessageOpened(message))
         opened = replace(message, opened=True)
         self.replace_cached_message(opened)
         if self._is_message_displayed(message):
@@ -370,7 +370,7 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             return "No message is selected"
         if name == "reply":
-            return _explain_why_cannot_reply(message, self.window_state.fleet.operator)
+            return _explain_why_cannot_reply(message, self.machine_state.fleet.operator)
         return ""
 
     def action_pane_right(self) -> None:
@@ -395,23 +395,23 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             return None
         self.mark_message_opened(message)
-        return self.app.push_screen(compose.compose_reply(self.window_state, message))
+        return self.app.push_screen(compose.compose_reply(self.machine_state, message))
 
     def action_next_unread(self) -> None:
         """Select the user's next unopened message. Only the inbox screen implements this."""
 
     def action_search(self) -> AwaitMount | None:
-        return self.window_state.open("mail_search")
+        return self.machine_state.open("mail_search")
 
     def action_threads(self) -> None:
-        self.window_state.open("threads", self.mailbox_owner_handle())
+        self.machine_state.open("threads", self.mailbox_owner_handle())
 
     def action_sent(self) -> None:
-        self.window_state.open("sent", self.mailbox_owner_handle())
+        self.machine_state.open("sent", self.mailbox_owner_handle())
 
     def mailbox_owner_handle(self) -> str:
         """Return the address (handle) whose mail is shown; by default, the user's own."""
-        return self.window_state.fleet.operator
+        return self.machine_state.fleet.operator
 
     def action_copy(self) -> None:
         message = self.selected_message()
@@ -424,9 +424,9 @@ class MessageListScreen(BaseScreen[None]):
         if message.is_complete:
             body = MessageBody(message.text, message.chars)
         else:
-            body = await self.window_state.client.run_command(ReadMessage(message))
+            body = await self.machine_state.client.run_command(ReadMessage(message))
         if body.error:
-            self.window_state.show_error(body.error)
+            self.machine_state.show_error(body.error)
             return
         # Replace control characters, so that the text is safe to paste into a shell. The limit is high enough that no
         # line is cut, even one that consists of tabs.
@@ -441,7 +441,7 @@ class MessageListScreen(BaseScreen[None]):
         else:
             description = f"{len(copied):,} characters"
         notice = show.format_clipboard_notice(description)
-        self.window_state.show_command_result(CommandOutcome(succeeded=not is_truncated, message=notice))
+        self.machine_state.show_command_result(CommandOutcome(succeeded=not is_truncated, message=notice))
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:
@@ -450,16 +450,16 @@ class MessageListScreen(BaseScreen[None]):
         if message is None:
             return
         self.mark_message_opened(message)
-        editor_file = await self.window_state.client.run_command(CreateTempFileForEditor(message=message))
+        editor_file = await self.machine_state.client.run_command(CreateTempFileForEditor(message=message))
         if editor_file.error:
-            self.window_state.show_error(editor_file.error)
+            self.machine_state.show_error(editor_file.error)
             return
         try:
-            error = await editor.edit_file(self.app, self.window_state.editor, editor_file.path)
+            error = await editor.edit_file(self.app, self.dashboard.editor, editor_file.path)
         finally:
-            await self.window_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
+            await self.machine_state.client.run_command(ReadAndDeleteEditorFile(editor_file))
         if error:
-            self.window_state.show_error(error)
+            self.machine_state.show_error(error)
 
     def action_back(self) -> None:
         """Return focus to the list, or close the screen if the list already has focus."""

@@ -30,7 +30,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine,
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _NAME_CELLS = 20
 _AGE_CELLS = 5
@@ -43,15 +43,15 @@ class DraftsScreen(BaseScreen[None]):
     HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#index"
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state.local_machine_state)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state.dashboard.local)
         self._drafts: dict[str, Draft] = {}
 
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="mail-title")
-        yield StuckLockBanner(self.window_state)
+        yield StuckLockBanner(self.machine_state)
         yield message_list.build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.DRAFTS)
 
     # -- display -------------------------------------------------------------------------------------------------------
@@ -63,7 +63,7 @@ class DraftsScreen(BaseScreen[None]):
 
     @work(group="drafts", exclusive=True, exit_on_error=False)
     async def _reload_drafts(self) -> None:
-        await self.window_state.drafts.load_stored_drafts(reload=True)
+        await self.dashboard.drafts.load_stored_drafts(reload=True)
         self._show_drafts()
 
     def on_screen_resume(self) -> None:
@@ -84,7 +84,7 @@ class DraftsScreen(BaseScreen[None]):
         if not self.is_open:
             return
         # The prefix keeps every key non-empty, because a draft without a recipient has an empty slot.
-        self._drafts = {f"s{draft.slot}": draft for draft in self.window_state.drafts.list_unsent()}
+        self._drafts = {f"s{draft.slot}": draft for draft in self.dashboard.drafts.list_unsent()}
         count = len(self._drafts)
         failed = sum(bool(draft.send_error) for draft in self._drafts.values())
         title = show.fill_markup_template(
@@ -133,12 +133,12 @@ class DraftsScreen(BaseScreen[None]):
 
     def _recipient_label(self, draft: Draft) -> str:
         if draft.is_prompt:
-            return format_recipient_names(self.window_state, draft.recipients) or "no agent"
+            return format_recipient_names(self.machine_state, draft.recipients) or "no agent"
         return describe_recipients(draft)
 
     def _is_prompt_for_removed_agents(self, draft: Draft) -> bool:
         """Return whether a draft is a prompt whose recipients have all been removed from the agent list."""
-        return draft.is_prompt and not format_recipient_names(self.window_state, draft.recipients)
+        return draft.is_prompt and not format_recipient_names(self.machine_state, draft.recipients)
 
     def _paint_entry(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         """Return a draft's row: a failure mark, its recipient, its first line that is not a quote, and its age."""
@@ -156,7 +156,9 @@ class DraftsScreen(BaseScreen[None]):
                 "  " + show.fit_to_width(show.sanitize(first_line), text_width), "" if draft.send_error else "dim"
             ),
             StyledTextSpan(
-                show.align_right(show.format_age(parse_timestamp(draft.saved_at), self.window_state.now()), _AGE_CELLS),
+                show.align_right(
+                    show.format_age(parse_timestamp(draft.saved_at), self.machine_state.now()), _AGE_CELLS
+                ),
                 "dim",
             ),
             StyledTextSpan(" "),
@@ -179,7 +181,7 @@ class DraftsScreen(BaseScreen[None]):
         # Both of these open the agent picker, which needs an agent that takes prompts. Only a draft that has failed is
         # sent from this list; an unfinished one must be opened first.
         if name == "reply" or (name == "open_draft" and self._is_prompt_for_removed_agents(draft)):
-            if not any(line.agent.accepts_prompts for line in self.window_state.all_agents.entries.values()):
+            if not any(line.agent.accepts_prompts for line in self.dashboard.all_agents.entries.values()):
                 return (
                     "No agent in the list takes prompts. Start one, or press "
                     f"{key_label_for('copy', KeyContext.DRAFTS)} to copy the text"
@@ -197,9 +199,9 @@ class DraftsScreen(BaseScreen[None]):
         if self._is_prompt_for_removed_agents(draft):
             self._pick_agent_and_reopen_as_prompt(draft)
         elif draft.is_prompt:
-            self.window_state.on_open_prompt(draft)
+            self.dashboard.on_open_prompt(draft)
         else:
-            machine = self.window_state.machines.get(draft.sending_machine_name, self.window_state)
+            machine = self.dashboard.machines.get(draft.sending_machine_name, self.machine_state)
             self.app.push_screen(compose.ComposeScreen(machine, draft))
 
     def action_reply(self) -> None:
@@ -210,9 +212,9 @@ class DraftsScreen(BaseScreen[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def _pick_agent_and_reopen_as_prompt(self, draft: Draft) -> None:
-        recipient = await self.push_screen_and_await_result(AgentPicker(self.window_state))
+        recipient = await self.push_screen_and_await_result(AgentPicker(self.machine_state))
         if recipient:
-            self.window_state.on_open_prompt(await self.window_state.drafts.convert_to_prompt(draft, recipient))
+            self.dashboard.on_open_prompt(await self.dashboard.drafts.convert_to_prompt(draft, recipient))
 
     def action_copy(self) -> None:
         draft = self._selected_draft()
@@ -225,13 +227,13 @@ class DraftsScreen(BaseScreen[None]):
         if draft is None:
             return
         if draft.is_prompt:
-            start_sending_draft(self.window_state, draft)
+            start_sending_draft(self.machine_state, draft)
             self._show_drafts()
         elif draft.to_all or compose.explain_why_draft_cannot_be_sent(draft):
             self.action_open_draft()
         else:
             # The app owns the worker, so that closing this screen does not cancel the send.
-            self.app.run_worker(self.window_state.drafts.send_draft(draft), group="send", exit_on_error=False)
+            self.app.run_worker(self.dashboard.drafts.send_draft(draft), group="send", exit_on_error=False)
             self._show_preview()
 
     def action_delete(self) -> None:
@@ -250,13 +252,13 @@ class DraftsScreen(BaseScreen[None]):
         )
         if await self.push_screen_and_await_result(
             ConfirmDialog(
-                self.window_state,
+                self.machine_state,
                 f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?",
                 lines,
                 Dangerous("Delete"),
             )
         ):
-            await self.window_state.drafts.delete(draft)
+            await self.dashboard.drafts.delete(draft)
             self._show_drafts()
 
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
@@ -279,9 +281,9 @@ class AgentPicker(Dialog[str]):
     AgentPicker #agents { height: 1fr; margin-top: 1; }
     """
 
-    def __init__(self, window_state: WindowState) -> None:
-        super().__init__(window_state)
-        lines = sorted(window_state.all_agents.entries.values(), key=lambda line: line.name)
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state)
+        lines = sorted(machine_state.dashboard.all_agents.entries.values(), key=lambda line: line.name)
         self._lines = {
             prefix_key_with_machine(line.machine, line.agent.queue_key): line for line in lines if line.agent.queue_key
         }
@@ -298,7 +300,7 @@ class AgentPicker(Dialog[str]):
     def _paint_entry(self, target: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         line = self._lines[target]
         cells = width // 2
-        machine = self.window_state.machine_state_for_entry(line)
+        machine = self.dashboard.get_machine(line)
         status = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),

@@ -26,12 +26,12 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 NOTHING_TO_FIX = "There is no failed check, conflict or uncommitted work to ask the agent about"
 
 
-def explain_why_fix_cannot_be_requested(machine: WindowState, agent: str, *, has_prompt: bool) -> str:
+def explain_why_fix_cannot_be_requested(machine: MachineState, agent: str, *, has_prompt: bool) -> str:
     """Return why an agent cannot be asked to fix its branch, or "" if it can."""
     if not has_prompt:
         return NOTHING_TO_FIX
@@ -40,7 +40,7 @@ def explain_why_fix_cannot_be_requested(machine: WindowState, agent: str, *, has
 
 
 async def send_fix_prompt(
-    machine: WindowState, agent: str, prompt: str, source: str, subject: str = "the task", *, from_merge: bool = True
+    machine: MachineState, agent: str, prompt: str, source: str, subject: str = "the task", *, from_merge: bool = True
 ) -> CommandOutcome:
     """Send an agent the prompt that asks it to fix its branch. Calls with the same `source` id send it only once."""
     line = machine.find_agent_list_entry(agent)
@@ -59,7 +59,7 @@ async def send_fix_prompt(
     return CommandOutcome(succeeded=True, message=message)
 
 
-def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> list[MergeQueueEntry]:
+def list_tasks_to_send_back(machine: MachineState, failed: MergeQueueEntry) -> list[MergeQueueEntry]:
     """Return the failed merges of the same batch whose agents can be prompted, including `failed` itself.
 
     These are the tasks that "stayed" behind: each failed for a reason of its own or was held back. The result is empty
@@ -79,7 +79,7 @@ def list_tasks_to_send_back(machine: WindowState, failed: MergeQueueEntry) -> li
     return staying if failed in staying and any(merge.has_fix_prompt for merge in staying) else []
 
 
-async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: MergeQueueEntry) -> CommandOutcome | None:
+async def send_back(screen: BaseScreen[Any], machine: MachineState, failed: MergeQueueEntry) -> CommandOutcome | None:
     """Send a failed merge back to its agent, and after confirmation all that stayed with it. None if declined."""
     staying = list_tasks_to_send_back(machine, failed)
     outputs = {merge: await machine.client.run_command(ReadMergeOutput(merge.id)) for merge in staying or [failed]}
@@ -106,7 +106,7 @@ async def send_back(screen: BaseScreen[Any], machine: WindowState, failed: Merge
 
 async def confirm_and_undo_last_merge(
     screen: BaseScreen[Any],
-    machine: WindowState,
+    machine: MachineState,
     folder: str,
     commit: str = "",
     on_confirmed: Callable[[], None] = lambda: None,

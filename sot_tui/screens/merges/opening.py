@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from textual.app import App
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 def _has_next_step_on_github(entry: AgentListEntry) -> bool:
@@ -38,19 +38,20 @@ def _has_next_step_on_github(entry: AgentListEntry) -> bool:
 
 
 def open_merge_dialog(
-    app: App[None], window_state: WindowState, entries: Sequence[AgentListEntry], started: Sequence[str] = ()
+    app: App[None], machine_state: MachineState, entries: Sequence[AgentListEntry], started: Sequence[str] = ()
 ) -> None:
     """Show the merge plan for these agents, one machine at a time. If all are already queued, show the queue.
 
     For a single agent whose pull request is open or merged, show the pull request dialog instead. `started` are the
     agents of the machines whose plans the user has already confirmed.
     """
+    dashboard = machine_state.dashboard
     by_machine: dict[str, list[AgentListEntry]] = {}
     already_queued = []
     for entry in entries:
-        fleet = window_state.machine_state_for_entry(entry).fleet
+        fleet = dashboard.get_machine(entry).fleet
         if is_landing_from_shell(fleet, entry.agent):
-            window_state.show_error(f"{labels.display_name(fleet, entry.agent)} is being merged from the command line")
+            machine_state.show_error(f"{labels.display_name(fleet, entry.agent)} is being merged from the command line")
             return
         merge = find_unresolved_merge(fleet.merges, entry.agent.id)
         if merge and merge.is_pending:
@@ -58,12 +59,12 @@ def open_merge_dialog(
         else:
             by_machine.setdefault(entry.machine, []).append(entry)
     if not by_machine:
-        app.push_screen(MergeQueueDialog(window_state, started))
+        app.push_screen(MergeQueueDialog(machine_state, started))
         return
     first, *others = by_machine.values()
     identities = [entry.identity for entry in first]
 
-    machine = window_state.machine_state_for_entry(first[0])
+    machine = dashboard.get_machine(first[0])
     if len(entries) == 1 and _has_next_step_on_github(first[0]):
         # From a combined request's merge, the way back leads to its update.
         method = "" if first[0].agent.pull_request.part else MERGE
@@ -76,10 +77,10 @@ def open_merge_dialog(
 
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:
-            window_state.marked.difference_update(identities)
-            window_state.last_outcome = None  # the status line still explains the marks
+            dashboard.marked.difference_update(identities)
+            dashboard.last_outcome = None  # the status line still explains the marks
             open_merge_dialog(
-                app, window_state, [entry for group in others for entry in group], [*started, *identities]
+                app, machine_state, [entry for group in others for entry in group], [*started, *identities]
             )
 
     dialog = MergeDialog(

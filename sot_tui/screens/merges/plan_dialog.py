@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 OUTPUT_POLL_SECS = 0.25
 _MAX_WIDTH = 100
@@ -79,7 +79,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         *keys: str,
         follow: bool = True,
         method: str = "",
@@ -94,12 +94,12 @@ class MergeDialog(YesNoDialog[bool]):
         `method` is chosen in place of the project's. For one agent's own pull request on GitHub, the pull request
         dialog opens instead. `on_sent` is called once a pull request has been pushed or queued.
         """
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._preferred_method = method
         self._on_sent = on_sent
         self._follows_merge = follow
         self._other_marked = other_marked or OtherMarkedAgents()
-        self._agents = tuple(window_state.split_key_into_machine_state_and_key(key)[1] for key in keys)
+        self._agents = tuple(machine_state.resolve_key(key)[1] for key in keys)
         self._into = into
         self._asked_projects: set[str] = set()
         """The repositories whose set-up question has been considered, so that a new plan does not ask it again."""
@@ -138,7 +138,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:
-        if await project.open_project_dialog(self, self.window_state, self._proposal.previews[0].folder):
+        if await project.open_project_dialog(self, self.machine_state, self._proposal.previews[0].folder):
             self.action_reload()
 
     async def _ask_about_projects(self, previews: tuple[MergePreview, ...]) -> bool:
@@ -148,7 +148,7 @@ class MergeDialog(YesNoDialog[bool]):
         for repository, folder in folder_by_repository.items():
             if repository not in self._asked_projects:
                 self._asked_projects.add(repository)
-                answers.append(await project.ask_if_due(self, self.window_state, folder, for_new_worktree=False))
+                answers.append(await project.ask_if_due(self, self.machine_state, folder, for_new_worktree=False))
         # False means that the user went back, True that they answered, and None that nothing was asked.
         if False in answers:
             self.dismiss(result=False)
@@ -169,7 +169,7 @@ class MergeDialog(YesNoDialog[bool]):
         for_request = self._proposal.needs_request_plans
         unchanged = () if for_request else self._list_unchanged_tasks()
         agents = self._list_tasks_of_request() if for_request else (*self._agents, *unchanged)
-        result = await self.window_state.client.run_command(
+        result = await self.machine_state.client.run_command(
             PreviewMerges(agents, self._into, self._proposal.deletes_ignored, self._proposal.files, for_request)
         )
         if not await self._ask_about_projects(result.previews):
@@ -194,7 +194,7 @@ class MergeDialog(YesNoDialog[bool]):
         self._update_display()
         folder = self._proposal.folder_to_undo
         if folder:
-            undo_plan = await self.window_state.client.run_command(PlanMergeUndo(folder))
+            undo_plan = await self.machine_state.client.run_command(PlanMergeUndo(folder))
             self._has_merge_to_undo = not undo_plan.error
             self.update_key_hint_line()
 
@@ -235,7 +235,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     async def _wait_until_engine_has_decisions(self) -> bool:
         """Wait until the engine has what the user decided a moment ago. Return False if it refused an acceptance."""
-        being_sent = self.window_state.decisions_being_sent
+        being_sent = self.dashboard.decisions_being_sent
         pending = [entry for entry in self._list_selected_entries() if entry.identity in being_sent]
         if pending:
             await asyncio.wait([being_sent[entry.identity] for entry in pending])
@@ -244,7 +244,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     def _find_entries(self, agents: Iterable[str]) -> list[AgentListEntry]:
         """Return these agents' entries in the agent list, without those that are no longer listed."""
-        return list(filter(None, map(self.window_state.find_agent_list_entry, agents)))
+        return list(filter(None, map(self.machine_state.find_agent_list_entry, agents)))
 
     def _list_selected_entries(self) -> list[AgentListEntry]:
         return self._find_entries(self._agents)
@@ -259,7 +259,7 @@ class MergeDialog(YesNoDialog[bool]):
             return ()
         projects = {(entry.machine, entry.check.repository) for entry in selected if entry.check}
         unchanged = []
-        for entry in self.window_state.all_agents.entries.values():
+        for entry in self.dashboard.all_agents.entries.values():
             is_unchanged = accepted.is_accepted(entry) and accepted.has_nothing_to_merge(entry)
             is_in_same_project = entry.check is not None and (entry.machine, entry.check.repository) in projects
             if is_unchanged and is_in_same_project and self._can_add(entry.agent.id):
@@ -269,7 +269,7 @@ class MergeDialog(YesNoDialog[bool]):
     def _list_tasks_of_request(self) -> tuple[str, ...]:
         """Return the ids of the selected tasks, and of the others in a combined pull request with them."""
         selected = [entry.agent for entry in self._list_selected_entries()]
-        tasks = list_tasks_of_update(self.window_state.fleet, selected, self.window_state.now())
+        tasks = list_tasks_of_update(self.machine_state.fleet, selected, self.machine_state.now())
         return tuple(agent.id for agent in tasks)
 
     def _handle_choice_changed(self) -> None:
@@ -294,10 +294,10 @@ class MergeDialog(YesNoDialog[bool]):
 
     def _list_others_that_passed(self) -> list[str]:
         """Return the ids of the project's other tasks that passed their check and are not queued or in a request."""
-        fleet = self.window_state.fleet
-        first = self.window_state.find_agent_list_entry(self._agents[0])
+        fleet = self.machine_state.fleet
+        first = self.machine_state.find_agent_list_entry(self._agents[0])
         repository = first.agent.check.repository if first and first.agent.check else ""
-        passed = list_passed_tasks(fleet, repository, self.window_state.now())
+        passed = list_passed_tasks(fleet, repository, self.machine_state.now())
         unsent = [agent.id for agent in passed if not agent.pull_request.part]
         return [agent_id for agent_id in unsent if self._can_add(agent_id)]
 
@@ -306,7 +306,7 @@ class MergeDialog(YesNoDialog[bool]):
         return agent_id not in self._agents and not self._is_queued(agent_id)
 
     def _is_queued(self, agent_id: str) -> bool:
-        merge = find_unresolved_merge(self.window_state.fleet.merges, agent_id)
+        merge = find_unresolved_merge(self.machine_state.fleet.merges, agent_id)
         return merge is not None and merge.is_pending
 
     def action_mark(self) -> None:
@@ -323,7 +323,7 @@ class MergeDialog(YesNoDialog[bool]):
                 self.action_reload()
 
         branches = dict.fromkeys(branch for preview in self._proposal.previews for branch in preview.branches)
-        self.app.push_screen(TargetBranchPicker(self.window_state, list(branches)), replan_for_chosen_branch)
+        self.app.push_screen(TargetBranchPicker(self.machine_state, list(branches)), replan_for_chosen_branch)
 
     def action_previous_button(self) -> None:
         """Focus the previous button."""
@@ -360,7 +360,7 @@ class MergeDialog(YesNoDialog[bool]):
         """What the reply key does if nothing can land, in place of sending `_fix_prompt`."""
         if self._proposal.can_any_land:
             return None
-        way_on = find_way_on(self.window_state, self._proposal)
+        way_on = find_way_on(self.machine_state, self._proposal)
         return way_on if way_on and (way_on.unblocks or not self._fix_prompt) else None
 
     @property
@@ -392,7 +392,7 @@ class MergeDialog(YesNoDialog[bool]):
             if self._way_on:
                 return ""
             return follow_up.explain_why_fix_cannot_be_requested(
-                self.window_state, self._agents[0], has_prompt=bool(self._fix_prompt)
+                self.machine_state, self._agents[0], has_prompt=bool(self._fix_prompt)
             )
         if name == "mark":
             return "" if self._list_others_that_passed() else "No other work in this project has passed its check"
@@ -434,7 +434,7 @@ class MergeDialog(YesNoDialog[bool]):
         proposal = self._proposal
         self._form.disabled = self._busy_text not in {"", _UPDATING}
         self._frame.show_heading(
-            self.window_state.prefix_title_with_machine(proposal.dialog_title),
+            self.machine_state.prefix_title_with_machine(proposal.dialog_title),
             self._render_other_marked_agents(),
             self._text_width,
             shows_form=not self._running_batch,
@@ -449,7 +449,7 @@ class MergeDialog(YesNoDialog[bool]):
 
     def _describe_warning(self) -> str:
         """Return what the user should know before confirming, or ""."""
-        read_only_reason = self.window_state.fleet.read_only_reason
+        read_only_reason = self.machine_state.fleet.read_only_reason
         if read_only_reason:
             return read_only_reason
         unsent = sum(preview.unsent_comments for preview in self._proposal.previews)
@@ -502,27 +502,27 @@ class MergeDialog(YesNoDialog[bool]):
     def _switch_to_pull_request(self) -> None:
         """Replace this dialog with the agent's pull request dialog, from which the user can come back."""
         app = self.app
-        window_state = self.window_state
+        machine_state = self.machine_state
         agent = self._agents[0]
         into = self._into
 
         def merge_locally() -> None:
-            app.push_screen(MergeDialog(window_state, agent, method=MERGE, into=into))
+            app.push_screen(MergeDialog(machine_state, agent, method=MERGE, into=into))
 
         self.dismiss(result=False)
-        app.push_screen(PullRequestDialog(window_state, agent, into, merge_locally, on_done=self._on_sent))
+        app.push_screen(PullRequestDialog(machine_state, agent, into, merge_locally, on_done=self._on_sent))
 
     def _open_one_request_each(self) -> None:
         """Show each task's own plan in turn. Cancelling one ends the round."""
         app = self.app
-        window_state = self.window_state
+        machine_state = self.machine_state
         into = self._into
         remaining = [merge.preview.agent for merge in self._proposal.planned_merges if merge.description.has_commits]
 
         def open_next() -> None:
             if remaining:
                 agent = remaining.pop(0)
-                app.push_screen(MergeDialog(window_state, agent, method=PULL_REQUEST, into=into, on_sent=open_next))
+                app.push_screen(MergeDialog(machine_state, agent, method=PULL_REQUEST, into=into, on_sent=open_next))
 
         self.dismiss(result=False)
         open_next()
@@ -543,14 +543,14 @@ class MergeDialog(YesNoDialog[bool]):
     @work(group=OPENING, exit_on_error=False)
     async def _queue_merges(self, command: QueueMerges) -> None:
         """Queue the merges. Then follow a single local merge in this dialog, or else close."""
-        window_state = self.window_state
-        outcome = await window_state.client.run_command(command)
+        machine_state = self.machine_state
+        outcome = await machine_state.client.run_command(command)
         if not outcome.succeeded:
             self._busy_text = ""
             self._error = outcome.message
             self._update_display()
             return
-        await window_state.poll_briefly_until_true(lambda: self._find_merge_in_batch(command.batch) is not None)
+        await machine_state.poll_briefly_until_true(lambda: self._find_merge_in_batch(command.batch) is not None)
         # A pull request is followed in the queue dialog instead, which has room for its address.
         if self._follows_merge and not self._proposal.is_planned_for_request:
             self._running_batch = command.batch
@@ -561,7 +561,7 @@ class MergeDialog(YesNoDialog[bool]):
             self._on_sent()
 
     def _find_merge_in_batch(self, batch: str) -> MergeQueueEntry | None:
-        return next((merge for merge in self.window_state.fleet.merges.values() if merge.batch == batch), None)
+        return next((merge for merge in self.machine_state.fleet.merges.values() if merge.batch == batch), None)
 
     def _find_running_merge(self) -> MergeQueueEntry | None:
         return self._find_merge_in_batch(self._running_batch) if self._running_batch else None
@@ -590,7 +590,7 @@ class MergeDialog(YesNoDialog[bool]):
         merge = self._find_running_merge()
         if merge is None:
             return
-        output = await self.window_state.client.run_command(ReadMergeOutput(merge.id))
+        output = await self.machine_state.client.run_command(ReadMergeOutput(merge.id))
         # The merge may have finished while its output was read.
         if not self._running_batch:
             return
@@ -620,9 +620,9 @@ class MergeDialog(YesNoDialog[bool]):
         """Close the dialog, and cancel its merge if that is running."""
 
         async def cancel_merge(merge_id: str) -> None:
-            window_state.show_command_result(await window_state.client.run_command(CancelMerges((merge_id,))))
+            machine_state.show_command_result(await machine_state.client.run_command(CancelMerges((merge_id,))))
 
-        window_state = self.window_state
+        machine_state = self.machine_state
         merge = self._find_merge_in_batch(self._running_batch)
         if merge:
             # The app owns the worker, because a worker of this dialog would be cancelled when it closes.
@@ -641,7 +641,7 @@ class MergeDialog(YesNoDialog[bool]):
             await self._take_way_on(way_on)
             return
         outcome = await follow_up.send_fix_prompt(
-            self.window_state, self._agents[0], self._fix_prompt, self._prompt_source
+            self.machine_state, self._agents[0], self._fix_prompt, self._prompt_source
         )
         self._close_or_show_error(outcome)
 
@@ -649,7 +649,7 @@ class MergeDialog(YesNoDialog[bool]):
         if not way_on.unblocks:
             await self.app.run_action(f"review_task({way_on.line.identity!r})")
             return
-        _, outcome = await unblocking.unblock(self.window_state, way_on.line)
+        _, outcome = await unblocking.unblock(self.machine_state, way_on.line)
         self._close_or_show_error(outcome)
 
     @work(group="undo", exclusive=True, exit_on_error=False)
@@ -660,7 +660,7 @@ class MergeDialog(YesNoDialog[bool]):
 
         show_step("Looking at the last merge …")
         outcome = await follow_up.confirm_and_undo_last_merge(
-            self, self.window_state, self._proposal.folder_to_undo, on_confirmed=lambda: show_step("Undoing …")
+            self, self.machine_state, self._proposal.folder_to_undo, on_confirmed=lambda: show_step("Undoing …")
         )
         self._close_or_show_error(outcome)
 
@@ -677,4 +677,4 @@ class MergeDialog(YesNoDialog[bool]):
         if self.is_open:
             for screen in reversed(self.app.screen_stack[1:]):
                 screen.dismiss()
-        self.window_state.show_command_result(outcome)
+        self.machine_state.show_command_result(outcome)

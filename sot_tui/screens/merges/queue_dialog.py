@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 140
 _MAX_HEIGHT = 48
@@ -47,7 +47,7 @@ _UNSUCCESSFUL = frozenset({MergeState.FAILED, MergeState.HANDED_BACK, MergeState
 class _MergeQueueEntry(NamedTuple):
     """One line of the dialog: a merge, and the state of the machine whose queue it is in."""
 
-    machine: WindowState
+    machine: MachineState
     merge: MergeQueueEntry
 
     @property
@@ -55,7 +55,7 @@ class _MergeQueueEntry(NamedTuple):
         """What the list calls the task, or called it before it was removed."""
         line = self.machine.find_agent_list_entry(self.merge.agent_id)
         title = (line.label.title if line else "") or self.merge.title or self.merge.name
-        return show.sanitize(f"{title}@{self.machine.machine}" if self.machine.machine else title)
+        return show.sanitize(f"{title}@{self.machine.name}" if self.machine.name else title)
 
     def find_folder_in_request(self) -> str:
         """Return the task's folder if its work is in a combined pull request, and otherwise ""."""
@@ -126,8 +126,8 @@ class MergeQueueDialog(Dialog[None]):
     AUTO_FOCUS = "#merges"
     HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, window_state: WindowState, watched: Collection[str] = ()) -> None:
-        super().__init__(window_state.local_machine_state)
+    def __init__(self, machine_state: MachineState, watched: Collection[str] = ()) -> None:
+        super().__init__(machine_state.dashboard.local)
         self._watched = watched
         self._list = LineList(self._paint_merge, id="merges")
         self._viewer = TextViewer(id="merges-output")
@@ -143,7 +143,7 @@ class MergeQueueDialog(Dialog[None]):
             yield self._list
             yield show.SanitizedTextWidget(id="merges-rule")
             yield self._viewer
-            yield StatusMessageLine(self.window_state)
+            yield StatusMessageLine(self.machine_state)
             yield KeyHintLine(KeyContext.MERGE_QUEUE)
 
     def on_mount(self) -> None:
@@ -165,7 +165,7 @@ class MergeQueueDialog(Dialog[None]):
             return
         self._merges = {
             f"{name} {merge.id}": _MergeQueueEntry(machine, merge)
-            for name, machine in self.window_state.machines.items()
+            for name, machine in self.dashboard.machines.items()
             for merge in machine.fleet.merges.values()
         }
         merges = [item.merge for item in self._merges.values()]
@@ -352,7 +352,7 @@ class MergeQueueDialog(Dialog[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_cancel_all(self) -> None:
-        for machine in list(self.window_state.machines.values()):
+        for machine in list(self.dashboard.machines.values()):
             ids = tuple(merge.id for merge in machine.fleet.merges.values() if merge.is_pending)
             if ids:
                 machine.show_command_result(await machine.client.run_command(CancelMerges(ids)))

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class TargetBranchPicker(Dialog[str]):
@@ -32,8 +32,8 @@ class TargetBranchPicker(Dialog[str]):
     KEY_CONTEXT = KeyContext.PICK_TARGET
     AUTO_FOCUS = "#branch-filter"
 
-    def __init__(self, window_state: WindowState, branches: Sequence[str]) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, branches: Sequence[str]) -> None:
+        super().__init__(machine_state)
         self._branches = branches
         self._filter = TextField(placeholder="type to filter", id="branch-filter", compact=True)
         self._list = LineList(self._paint_branch, id="branches")

@@ -12,10 +12,10 @@ from sot_tui.screens.merges import follow_up
 if TYPE_CHECKING:
     from sot_tui.engine.client import TaskToSendBack
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
-async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, CommandOutcome]:
+async def unblock(machine: MachineState, line: AgentListEntry) -> tuple[Step, CommandOutcome]:
     """Move a task off rejected work or send it back. Return which of the two was tried, and the outcome."""
     result = await machine.client.run_command(UnblockTask(line.agent.id))
     if result.error:
@@ -30,12 +30,12 @@ async def unblock(machine: WindowState, line: AgentListEntry) -> tuple[Step, Com
     return Step.SEND_BACK, CommandOutcome(outcome.succeeded, reason + outcome.message)
 
 
-def _is_still_blocked(machine: WindowState, line: AgentListEntry) -> bool:
+def _is_still_blocked(machine: MachineState, line: AgentListEntry) -> bool:
     current = machine.find_agent_list_entry(line.identity)
     return current is not None and current.is_blocked
 
 
-async def _send_back(machine: WindowState, task: TaskToSendBack) -> CommandOutcome:
+async def _send_back(machine: MachineState, task: TaskToSendBack) -> CommandOutcome:
     source = os.urandom(8).hex()
     line = machine.find_agent_list_entry(task.agent)
     if line and line.agent.accepts_prompts:  # only this way keeps an acceptance, and has the result checked

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import MergePreview
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.merges.proposal import MergeProposal
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class WayOn(NamedTuple):
@@ -23,7 +23,7 @@ class WayOn(NamedTuple):
     unblocks: bool = False
 
 
-def find_way_on(machine: WindowState, proposal: MergeProposal) -> WayOn | None:
+def find_way_on(machine: MachineState, proposal: MergeProposal) -> WayOn | None:
     for preview in proposal.previews:
         line = machine.find_agent_list_entry(preview.agent)
         if line is None:
@@ -39,7 +39,7 @@ def find_way_on(machine: WindowState, proposal: MergeProposal) -> WayOn | None:
 
 
 def _find_undecided_predecessor(
-    machine: WindowState, line: AgentListEntry, preview: MergePreview
+    machine: MachineState, line: AgentListEntry, preview: MergePreview
 ) -> AgentListEntry | None:
     agent = find_agent_on_branch(machine.fleet, line.agent, preview.follows) if preview.follows else None
     predecessor = machine.find_agent_list_entry(agent.id) if agent else None

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class EditTaskDialog(Dialog[None]):
@@ -36,13 +36,13 @@ class EditTaskDialog(Dialog[None]):
     KEY_CONTEXT = KeyContext.EDIT_PROMPT
     AUTO_FOCUS = ""
 
-    def __init__(self, window_state: WindowState, task: PlannedTask) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, task: PlannedTask) -> None:
+        super().__init__(machine_state)
         self._planned = task
         self._is_saving = False
-        self._shown_when = show.sanitize(format_condition(task.when, window_state.local_machine_time()))
-        self._when = WhenField(self._shown_when, lambda: window_state.fleet, self._leave_condition)
-        self._box = PromptBox(window_state, self.KEY_CONTEXT, self._submit, self._close_unless_saving)
+        self._shown_when = show.sanitize(format_condition(task.when, machine_state.dashboard.now()))
+        self._when = WhenField(self._shown_when, lambda: machine_state.fleet, self._leave_condition)
+        self._box = PromptBox(machine_state, self.KEY_CONTEXT, self._submit, self._close_unless_saving)
         self._box.field.next_field = self._when.field
 
     def compose(self) -> ComposeResult:
@@ -54,8 +54,8 @@ class EditTaskDialog(Dialog[None]):
 
     def on_mount(self) -> None:
         task = self._planned
-        state = self.window_state
-        draft = state.drafts.get_or_create_queued_prompt_edit(
+        state = self.machine_state
+        draft = state.dashboard.drafts.get_or_create_queued_prompt_edit(
             task.prompt_id, state.prefix_key_with_machine(task.id), show.sanitize_for_editing(task.text)
         )
         draft.about = f"Task of {task.listed_as}"
@@ -66,7 +66,7 @@ class EditTaskDialog(Dialog[None]):
         draft = self._box.draft
         if draft:
             draft.is_editing = False
-            self.app.run_worker(self.window_state.drafts.save(draft), group="keep", exit_on_error=False)
+            self.app.run_worker(self.dashboard.drafts.save(draft), group="keep", exit_on_error=False)
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Pass every action to the text box, also while the condition has the focus."""
@@ -90,12 +90,12 @@ class EditTaskDialog(Dialog[None]):
     @work(group=OPENING, exit_on_error=False)
     async def _save(self, draft: Draft, typed: str) -> None:
         """Send the edited text and the `typed` condition to the engine, and close the dialog if it accepts them."""
-        state = self.window_state
+        state = self.machine_state
         task = self._planned
-        await state.drafts.save(draft)
+        await state.dashboard.drafts.save(draft)
         try:
             # None keeps the stored condition, so a condition that the user did not edit is not parsed again.
-            when = None if typed == self._shown_when else parse_condition(typed, state.local_machine_time())
+            when = None if typed == self._shown_when else parse_condition(typed, state.dashboard.now())
             await Destination(state.client, PromptTarget("", task.agent, task.root)).upload(draft.text)
             outcome = await state.client.run_command(ChangeTask(task.id, "" if draft.is_empty else draft.text, when))
             error = "" if outcome.succeeded else outcome.message
@@ -106,6 +106,6 @@ class EditTaskDialog(Dialog[None]):
             self._box.show_error(f"Not saved: {error}")
             self._is_saving = False
         else:
-            await state.drafts.delete(draft)
+            await state.dashboard.drafts.delete(draft)
             state.show_success("Saved the task")
             self.dismiss()

@@ -25,7 +25,7 @@ async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | U
     `CANCELLED`. Raises RefusedError.
     """
     text = request.tasks[0].text
-    machine = screen.window_state
+    machine = screen.machine_state
     path = task_list.parse_list_path(text)
     is_list = bool(path) or task_list.is_clearly_list(text)
     if not is_list and task_list.may_be_list(text):
@@ -60,7 +60,7 @@ async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | U
 
 async def _show_plan(screen: BaseScreen[Any], request: PlanTasks) -> str | Unplanned:
     """Ask the project's open question, preview the plan and show it. The results are those of `plan_from_form`."""
-    machine = screen.window_state
+    machine = screen.machine_state
     is_list = request.source is not None
     has_worktree = is_list or not request.in_place
     if (

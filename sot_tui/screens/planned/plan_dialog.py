@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 T = TypeVar("T")
 
@@ -95,8 +95,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     PlanDialog #plan-buttons Button { margin: 0 0 0 1; }
     """
 
-    def __init__(self, window_state: WindowState, request: PlanTasks, plan: TaskPlan, *, may_be_one: bool) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, request: PlanTasks, plan: TaskPlan, *, may_be_one: bool) -> None:
+        super().__init__(machine_state)
         self.request = request
         self.plan = plan
         self._may_be_one = may_be_one
@@ -129,7 +129,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def on_mount(self) -> None:
         self.show_plan(self.request, self.plan)
-        self.run_worker(follow_trials(self.window_state, self), group="trials", exit_on_error=False)
+        self.run_worker(follow_trials(self.machine_state, self), group="trials", exit_on_error=False)
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
@@ -166,7 +166,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self.plan = plan
         self._warnings = plan_text.sort_warnings(self.request, plan)
         self._error = ""
-        self._waits = plan_text.describe_waits(plan, self._reading, self.window_state.now())
+        self._waits = plan_text.describe_waits(plan, self._reading, self.machine_state.now())
         all_tasks_wait = all(self._waits.values())
         self.get_cached_child("plan-confirm", ConfirmationButton).set_text("Plan" if all_tasks_wait else "Start")
         self._agent_names = {}
@@ -217,7 +217,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _wrap_remarks(self, width: int) -> list[str]:
         """Return the lines of the engine's remarks on how it read the list and how the tasks will run."""
-        paragraphs = (self._reading.note, name_machine(self.plan.message, self.window_state.machine))
+        paragraphs = (self._reading.note, name_machine(self.plan.message, self.machine_state.name))
         lines: list[str] = []
         for paragraph in paragraphs:
             if paragraph:
@@ -227,7 +227,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def _format_title(self, width: int) -> Content:
         tasks = self.plan.tasks
         project = os.path.basename(tasks[0].project if tasks else self.request.root)
-        title = self.window_state.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
+        title = self.machine_state.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
         if self._warnings:
             title += f"  {pluralize(len(self._warnings), 'warning')}, after the tasks"
         return show.make_sanitized_content(show.fit_to_width(title, width), "b")
@@ -248,7 +248,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         return plan_text.describe_solution(warning, self.request, self.plan)
 
     def _describe_remedy(self, warning: PlanWarning) -> str:
-        return plan_text.describe_remedy(warning, self._describe_solution(warning), self.window_state.machine)
+        return plan_text.describe_remedy(warning, self._describe_solution(warning), self.machine_state.name)
 
     def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         return paint_row(describe_row(self._get_row(key), self._waits, self._agent_names), width, selected=selected)
@@ -338,7 +338,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._revise(source=source._replace(**changes))
 
     async def _preview(self, request: PlanTasks) -> None:
-        plan = await self.window_state.client.run_command(replace(request, preview=True))
+        plan = await self.machine_state.client.run_command(replace(request, preview=True))
         if not self.is_open:
             return
         if plan.succeeded:
@@ -446,7 +446,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         """Settle a warning in another dialog, if it has one, and preview the plan again."""
         is_about_project = warning.topic in {topics.SETUP, topics.CHECK, topics.BASE_FAILS}
         if is_about_project:
-            await open_project_dialog(self, self.window_state, self.request.root)
+            await open_project_dialog(self, self.machine_state, self.request.root)
         elif warning.topic == topics.TRUST:
             self._asked_agents.add(warning.agent)
             self._set_border_subtitle("Waiting for the agent …")
@@ -468,22 +468,22 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     async def _store(self) -> None:
         """Store the plan, and close with the first task's id. If the engine refuses, stay open and say why."""
-        window_state = self.window_state
+        machine_state = self.machine_state
         source = self.request.source
         if source:
             # Where the user chose nothing, the engine chose from the list's shape. Store the choices that were shown.
             as_read = self._reading.source
             source = source._replace(run=as_read.run, nested=as_read.nested)
-        plan = await window_state.client.run_command(replace(self.request, source=source))
+        plan = await machine_state.client.run_command(replace(self.request, source=source))
         if not plan.succeeded or not plan.tasks:
             self._error = f"Not planned: {plan.message}"
             self._redraw()
             return
-        window_state.form = None
+        machine_state.dashboard.form = None
         first_id = plan.tasks[0].id
         # The agent list can select the task only once it has arrived there.
-        await window_state.poll_briefly_until_true(lambda: first_id in window_state.fleet.planned_tasks)
+        await machine_state.poll_briefly_until_true(lambda: first_id in machine_state.fleet.planned_tasks)
         count = len(plan.tasks)
         message = f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task"
-        window_state.show_success(message)
+        machine_state.show_success(message)
         self.dismiss(first_id)

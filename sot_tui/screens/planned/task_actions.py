@@ -16,13 +16,13 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 async def run_action(screen: BaseScreen[None], name: str, lines: Sequence[AgentListEntry]) -> None:
     """Run one of `wording.ACTION_LABELS` on planned tasks. Only "end" takes several."""
     tasks = [
-        (screen.window_state.machine_state_for_entry(line), task) for line in lines if (task := line.agent.planned_task)
+        (screen.machine_state.dashboard.get_machine(line), task) for line in lines if (task := line.agent.planned_task)
     ]
     machine, task = tasks[0]
     if name == "end":
@@ -36,7 +36,7 @@ async def run_action(screen: BaseScreen[None], name: str, lines: Sequence[AgentL
         await screen.push_screen_and_await_result(EditTaskDialog(machine, task))
 
 
-async def _start_now(screen: BaseScreen[None], machine: WindowState, task: PlannedTask) -> None:
+async def _start_now(screen: BaseScreen[None], machine: MachineState, task: PlannedTask) -> None:
     facts = [("Task", task.title), ("Instead of", task.describe_wait(machine.now()))]
     if task.when.folder:
         facts.append(("Base", f"{task.base or 'Its folder'}, without any unmerged work of {task.when.name}"))
@@ -46,7 +46,7 @@ async def _start_now(screen: BaseScreen[None], machine: WindowState, task: Plann
         machine.show_success_or_error(outcome, f"Starting {task.listed_as}")
 
 
-async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, PlannedTask]]) -> None:
+async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[MachineState, PlannedTask]]) -> None:
     facts = [("Task", task.title) for _, task in tasks]
     ids = {task.id for _, task in tasks}
     for machine, task in tasks:
@@ -57,10 +57,10 @@ async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[WindowState, P
     # For a single task, offer to remove the whole list that it belongs to.
     listed = sum(other.is_in_list_of(first) for other in machine.fleet.planned_tasks.values()) if len(tasks) == 1 else 0
     whole = Dangerous(f"Whole list of {listed}") if listed > 1 else ""
-    dialog = ConfirmDialog(screen.window_state, f"Remove {count}?", tuple(facts), Dangerous("Remove"), whole)
+    dialog = ConfirmDialog(screen.machine_state, f"Remove {count}?", tuple(facts), Dangerous("Remove"), whole)
     choice = await screen.push_screen_and_await_result(dialog)
     if choice:
         outcomes = [await machine.client.run_command(CancelTask(task.id, choice == 2)) for machine, task in tasks]
         count = pluralize(listed, "planned task") if choice == 2 else count
         worst = min(outcomes, key=lambda outcome: outcome.succeeded)
-        screen.window_state.show_success_or_error(worst, f"Removed {count}")
+        screen.machine_state.show_success_or_error(worst, f"Removed {count}")

@@ -10,7 +10,7 @@ from sot_tui.engine.client import CountTrials
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 1.0
 
@@ -22,7 +22,7 @@ class OpenPlan(Protocol):
     def show_plan(self, request: PlanTasks, plan: TaskPlan) -> None: ...
 
 
-async def follow_trials(machine: WindowState, dialog: OpenPlan) -> None:
+async def follow_trials(machine: MachineState, dialog: OpenPlan) -> None:
     """Begin the check of the base, and then preview again whenever a trial ends. It runs until it is cancelled."""
     has_begun = False
     is_outdated = True
@@ -39,7 +39,7 @@ async def follow_trials(machine: WindowState, dialog: OpenPlan) -> None:
         await asyncio.sleep(POLL_SECS)
 
 
-async def _has_trial_ended(machine: WindowState, plan: TaskPlan) -> bool:
+async def _has_trial_ended(machine: MachineState, plan: TaskPlan) -> bool:
     if not plan.running_trials:
         return False
     count = await machine.client.run_command(CountTrials(plan.tasks[0].project))

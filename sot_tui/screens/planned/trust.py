@@ -30,7 +30,7 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
     If a question cannot be answered here, or the agent does not start, a terminal is left open for the user and its id
     is returned. Otherwise the result is "".
     """
-    machine = screen.window_state
+    machine = screen.machine_state
     start = CreateRow("", project, agent or request.agent, size=request.size)
     if start.agent == request.agent:
         start = replace(start, account=request.account, arguments=request.arguments or ())
@@ -59,7 +59,7 @@ async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: s
     Returns True if the terminal is no longer needed: the project is trusted, the agent has ended, or the user has gone
     back. Returns False if the user must go on in that terminal, because an answer failed or the polls ran out.
     """
-    machine = screen.window_state
+    machine = screen.machine_state
     for _ in range(_POLLS):
         await asyncio.sleep(_POLL_SECS)
         line = machine.find_agent_list_entry(agent_id)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.prompts.box import PromptBox
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class PromptBoxWithQueueSummary(Vertical):
@@ -46,13 +46,13 @@ class PromptBoxWithQueueSummary(Vertical):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         changed: Callable[[], None],
         on_send: Callable[[asyncio.Task[bool]], None] = lambda _: None,
     ) -> None:
         super().__init__()
         self._on_send = on_send
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._changed = changed
         self._queue_line = show.ClickableText(self._open_prompt_queue_dialog, id="queue-line")
         self._box: PromptBox | None = None
@@ -75,15 +75,15 @@ class PromptBoxWithQueueSummary(Vertical):
         draft = self.draft_being_edited
         if draft is None or len(draft.recipients) != 1:
             return None
-        return find_recipient_entry(self._window_state, draft.recipients[0])
+        return find_recipient_entry(self._machine_state, draft.recipients[0])
 
     async def open(self, draft: Draft) -> None:
         if self._box is None:
             from sot_tui.screens.prompts.box import PromptBox  # noqa: PLC0415  (too slow to import at startup)
 
-            self._box = PromptBox(self._window_state, KeyContext.PROMPT, self._send_prompt, self._changed)
+            self._box = PromptBox(self._machine_state, KeyContext.PROMPT, self._send_prompt, self._changed)
             await self.mount(self._box)
-        names = format_recipient_names(self._window_state, draft.recipients)
+        names = format_recipient_names(self._machine_state, draft.recipients)
         if names:
             draft.about = f"Prompt for {names}"
         self._box.open(draft)
@@ -102,7 +102,7 @@ class PromptBoxWithQueueSummary(Vertical):
             parts = (
                 show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
                 show.make_sanitized_content(
-                    explain_why_prompt_queue_is_waiting(queue, self._window_state.now()),
+                    explain_why_prompt_queue_is_waiting(queue, self._machine_state.now()),
                     "b" if queue.pause_reason else "",
                 ),
                 show.make_sanitized_content(
@@ -114,21 +114,21 @@ class PromptBoxWithQueueSummary(Vertical):
             draft = self.draft_being_edited
             title, hint = self._format_title_and_hint(draft)
             if draft.when.kind:
-                hint = f"will be sent {format_condition(draft.when, self._window_state.now())}"
+                hint = f"will be sent {format_condition(draft.when, self._machine_state.now())}"
             self._box.set_border_title_and_hint(title, hint)
             warnings = (self._format_setup_warning(draft), self._format_open_question_warning(draft))
             self._box.show_warning("\n".join(filter(None, warnings)))
 
     def list_recipients_with_open_questions(self) -> list[AgentListEntry]:
         """Return the draft's recipients that are waiting for an answer, and cannot take a prompt until they get it."""
-        state = self._window_state
+        state = self._machine_state
         draft = self.draft_being_edited
         if draft is None:
             return []
         asking = []
         for recipient in draft.recipients:
             line = None if is_mail_recipient(recipient) else find_recipient_entry(state, recipient)
-            if line and line.agent.has_open_dialog(state.machine_state_for_entry(line).now()):
+            if line and line.agent.has_open_dialog(state.dashboard.get_machine(line).now()):
                 asking.append(line)
         return asking
 
@@ -136,7 +136,7 @@ class PromptBoxWithQueueSummary(Vertical):
         """Warn about recipients that probably cannot be prompted. A sole recipient gets a hint instead."""
         if len(draft.recipients) < 2:
             return ""
-        state = self._window_state
+        state = self._machine_state
         entries = (find_recipient_entry(state, key) for key in draft.recipients if not is_mail_recipient(key))
         names = [line.caption for line in entries if line and line.agent.lacks_our_hooks]
         whom = "them" if len(names) > 1 else "it"
@@ -153,11 +153,11 @@ class PromptBoxWithQueueSummary(Vertical):
     def _format_title_and_hint(self, draft: Draft) -> tuple[str, str]:
         """Return the box's title, which names the recipients, and a hint if the prompt will not simply be sent now."""
         if len(draft.recipients) > 1:
-            mailed = format_recipient_names(self._window_state, filter(is_mail_recipient, draft.recipients))
+            mailed = format_recipient_names(self._machine_state, filter(is_mail_recipient, draft.recipients))
             title = f"Prompt for {len(draft.recipients)} agents"
             if mailed:
                 return title, f"as a message to {mailed}"
-            return f"{title}: {format_recipient_names(self._window_state, draft.recipients)}", ""
+            return f"{title}: {format_recipient_names(self._machine_state, draft.recipients)}", ""
         line = self.recipient_entry
         if line is None:
             return (
@@ -170,22 +170,22 @@ class PromptBoxWithQueueSummary(Vertical):
             return f"Prompt for {line.caption}", "it has ended; run it again first"
         if line.agent.lacks_our_hooks:
             return f"Prompt for {line.caption}", "started before setup? Restart it first"
-        now = self._window_state.now()
+        now = self._machine_state.now()
         is_busy = line.state in {State.WORKING, State.BLOCKED} or line.agent.status(now).until > now
         return f"Prompt for {line.caption}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:
-        sending = start_sending_draft(self._window_state, draft)
+        sending = start_sending_draft(self._machine_state, draft)
         self._reopen_box_if_send_fails(draft, sending)
         self._on_send(sending)
 
     @work(group="prompt", exit_on_error=False)
     async def _reopen_box_if_send_fails(self, draft: Draft, sending: asyncio.Task[bool]) -> None:
         # If the user has typed since, reopening the box would take keys that are meant for something else.
-        sent_at = self._window_state.typed_at
+        sent_at = self._machine_state.dashboard.typed_at
         was_sent = await asyncio.shield(sending)  # cancelling this worker must not cancel the send
-        if not was_sent and self._window_state.typed_at == sent_at and self.screen.is_active:
-            self._window_state.last_outcome = None  # the box shows the reason
+        if not was_sent and self._machine_state.dashboard.typed_at == sent_at and self.screen.is_active:
+            self._machine_state.dashboard.last_outcome = None  # the box shows the reason
             await self.open(draft)
 
     def _open_prompt_queue_dialog(self) -> None:

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.text_box.attaching import Destination
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class PromptBox(Vertical):
@@ -51,10 +51,14 @@ class PromptBox(Vertical):
     """
 
     def __init__(
-        self, window_state: WindowState, where: KeyContext, submit: Callable[[Draft], None], changed: Callable[[], None]
+        self,
+        machine_state: MachineState,
+        where: KeyContext,
+        submit: Callable[[Draft], None],
+        changed: Callable[[], None],
     ) -> None:
         super().__init__()
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._on_submit = submit
         self._on_change = changed
         self.draft: Draft | None = None
@@ -84,7 +88,11 @@ class PromptBox(Vertical):
         """Hide the box and save the draft, or delete the draft if it is empty."""
         draft = self._hide_and_take_draft()
         if draft:
-            save = self._window_state.drafts.delete if draft.is_empty else self._window_state.drafts.save
+            save = (
+                self._machine_state.dashboard.drafts.delete
+                if draft.is_empty
+                else self._machine_state.dashboard.drafts.save
+            )
             self.app.run_worker(save(draft), group="keep", exit_on_error=False)
             self._on_change()
 
@@ -133,7 +141,7 @@ class PromptBox(Vertical):
         elif action == "back":
             self.close()
         elif not self.field.text.strip():
-            self._window_state.show_error("The prompt is empty")
+            self._machine_state.show_error("The prompt is empty")
         elif self.field.has_references:
             self._submit_unless_warned()
         else:
@@ -155,7 +163,7 @@ class PromptBox(Vertical):
                 draft.when = when
                 self._on_change()
 
-        self.app.push_screen(SendWhenDialog(self._window_state, draft.when), set_condition)
+        self.app.push_screen(SendWhenDialog(self._machine_state, draft.when), set_condition)
 
     def _submit(self) -> None:
         draft = self._hide_and_take_draft()
@@ -179,7 +187,7 @@ class PromptBox(Vertical):
 
     def _list_destinations(self) -> list[Destination]:
         recipients = self.draft.recipients if self.draft else ()
-        return list(filter(None, (find_destination(self._window_state, recipient) for recipient in recipients)))
+        return list(filter(None, (find_destination(self._machine_state, recipient) for recipient in recipients)))
 
     @on(PromptField.Attached)
     def _show_attachment_error(self, event: PromptField.Attached) -> None:
@@ -205,18 +213,20 @@ class PromptBox(Vertical):
 
     def _save_draft(self) -> None:
         if self.draft is not None:
-            self.app.run_worker(self._window_state.drafts.save(self.draft), group="keep", exit_on_error=False)
+            self.app.run_worker(
+                self._machine_state.dashboard.drafts.save(self.draft), group="keep", exit_on_error=False
+            )
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def _edit_in_external_editor(self) -> None:
         draft = self.draft
-        text, error = await editor.edit_text(self.app, self._window_state, self.field.text)
+        text, error = await editor.edit_text(self.app, self._machine_state, self.field.text)
         if draft is self.draft:
             self.field.set_text(text)
             self.show_error(error)
         elif draft is not None:  # the box was closed meanwhile, and the edit must not be lost
             draft.text = text
-            await self._window_state.drafts.save(draft)
+            await self._machine_state.dashboard.drafts.save(draft)
 
 
 class SendWhenDialog(Dialog[StartCondition | None]):
@@ -228,10 +238,10 @@ class SendWhenDialog(Dialog[StartCondition | None]):
     SendWhenDialog #when-note { height: auto; margin-bottom: 1; }
     """
 
-    def __init__(self, window_state: WindowState, current: StartCondition) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, current: StartCondition) -> None:
+        super().__init__(machine_state)
         self._current = current
-        self._text = show.sanitize(format_condition(current, window_state.now())) if current.kind else ""
+        self._text = show.sanitize(format_condition(current, machine_state.now())) if current.kind else ""
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
@@ -245,6 +255,6 @@ class SendWhenDialog(Dialog[StartCondition | None]):
         text = self.get_cached_child("when", TextField).value
         try:
             # Unchanged text keeps its condition, instead of being parsed again at a later time.
-            self.dismiss(self._current if text == self._text else parse_condition(text, self.window_state.now()))
+            self.dismiss(self._current if text == self._text else parse_condition(text, self.machine_state.now()))
         except UsageError as error:
             self.set_widget_line("when-note", error.message, "$error")

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _CHANGES_PROMPT = frozenset({"edit", "move_up", "move_down", "delete", "send_when"})
 
@@ -58,14 +58,14 @@ class PromptQueueDialog(Dialog[None]):
     PromptQueueDialog #message { padding: 0; }
     """
 
-    def __init__(self, window_state: WindowState, line: AgentListEntry) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, line: AgentListEntry) -> None:
+        super().__init__(machine_state)
         self._target = line.agent.queue_key
         self._agent_name = line.caption
         self._list = LineList(self._paint_entry, id="queued")
         self._preview = TextViewer(id="queued-text")
         self._box = PromptBox(
-            window_state, KeyContext.EDIT_PROMPT, self._save_edited_prompt_in_background, self._handle_editor_closed
+            machine_state, KeyContext.EDIT_PROMPT, self._save_edited_prompt_in_background, self._handle_editor_closed
         )
         self._edited_id = ""
         self._previewed = ""
@@ -77,14 +77,14 @@ class PromptQueueDialog(Dialog[None]):
             yield self._list
             yield self._preview
             yield self._box
-            yield StatusMessageLine(self.window_state)
+            yield StatusMessageLine(self.machine_state)
             yield KeyHintLine(KeyContext.QUEUE)
 
     # -- display -------------------------------------------------------------------------------------------------------
 
     @property
     def _prompt_queue(self) -> PromptQueue:
-        return self.window_state.fleet.queues.get(self._target, NO_QUEUE)
+        return self.machine_state.fleet.queues.get(self._target, NO_QUEUE)
 
     @property
     def _selected_index(self) -> int | None:
@@ -104,7 +104,7 @@ class PromptQueueDialog(Dialog[None]):
         default_status = "One is sent after each finished turn" if queue.prompts else "Nothing is queued"
         self.set_widget_line(
             "queue-state",
-            bar.explain_why_prompt_queue_is_waiting(queue, self.window_state.now()) or default_status,
+            bar.explain_why_prompt_queue_is_waiting(queue, self.machine_state.now()) or default_status,
             "b" if queue.pause_reason else "$second",
         )
         self._list.set_line_keys([prompt.id for prompt in queue.prompts])
@@ -132,7 +132,7 @@ class PromptQueueDialog(Dialog[None]):
                 head = f"{number:>2}  "
                 tail = " sending " if prompt.is_sending else " "
                 if prompt.when.kind:
-                    tail = f" {show.sanitize(format_condition(prompt.when, self.window_state.now()))[: width // 2]} "
+                    tail = f" {show.sanitize(format_condition(prompt.when, self.machine_state.now()))[: width // 2]} "
                 text = show.sanitize(" ".join(prompt.text[: 4 * width].split()))
                 return (
                     StyledTextSpan("▌" if selected else " ", "bar"),
@@ -183,8 +183,8 @@ class PromptQueueDialog(Dialog[None]):
     def action_edit(self) -> None:
         """Open the selected prompt for editing. The new text is kept as a draft until the queue has been updated."""
         prompt = self._selected_prompt()
-        draft = self.window_state.drafts.get_or_create_queued_prompt_edit(
-            prompt.id, self.window_state.prefix_key_with_machine(self._target), show.sanitize_for_editing(prompt.text)
+        draft = self.dashboard.drafts.get_or_create_queued_prompt_edit(
+            prompt.id, self.machine_state.prefix_key_with_machine(self._target), show.sanitize_for_editing(prompt.text)
         )
         draft.about = f"Prompt for {self._agent_name}"
         self._box.open(draft)
@@ -205,7 +205,7 @@ class PromptQueueDialog(Dialog[None]):
         draft = self._box.draft
         if draft:
             draft.is_editing = False
-            self.app.run_worker(self.window_state.drafts.save(draft), group="keep", exit_on_error=False)
+            self.app.run_worker(self.dashboard.drafts.save(draft), group="keep", exit_on_error=False)
 
     def _handle_editor_closed(self) -> None:
         self.set_focus(self._list)
@@ -216,25 +216,25 @@ class PromptQueueDialog(Dialog[None]):
 
     async def _save_edit(self, prompt_id: str, draft: Draft) -> None:
         """Store an edit in the queue. The draft survives if that fails, and an emptied draft changes nothing."""
-        window_state = self.window_state
+        machine_state = self.machine_state
         if not draft.is_empty:
-            await window_state.drafts.save(draft)
+            await machine_state.dashboard.drafts.save(draft)
             try:
-                destination = find_destination(window_state, draft.recipients[0])
+                destination = find_destination(machine_state, draft.recipients[0])
                 if destination:
                     await destination.upload(draft.text)
-                outcome = await window_state.client.run_command(EditPrompt(prompt_id, draft.text))
+                outcome = await machine_state.client.run_command(EditPrompt(prompt_id, draft.text))
             except RefusedError as refused:
                 outcome = CommandOutcome.failure(refused.message)
             if not outcome.succeeded:
                 draft.send_error = f"Your edit was not saved: {outcome.reason}"
-                await window_state.drafts.save(draft)
-                window_state.show_error(
+                await machine_state.dashboard.drafts.save(draft)
+                machine_state.show_error(
                     f"{draft.send_error.rstrip('.')}. It is kept in the drafts ({key_label_for('drafts')})"
                 )
                 return
-            window_state.show_success("Saved the prompt")
-        await window_state.drafts.delete(draft)
+            machine_state.show_success("Saved the prompt")
+        await machine_state.dashboard.drafts.delete(draft)
 
     # -- other actions -------------------------------------------------------------------------------------------------
 
@@ -250,21 +250,21 @@ class PromptQueueDialog(Dialog[None]):
 
         Later key presses wait until the new order is shown, so that they do not repeat the same move.
         """
-        outcome = await self.window_state.client.run_command(ReorderQueuedPrompt(prompt_id, position))
+        outcome = await self.machine_state.client.run_command(ReorderQueuedPrompt(prompt_id, position))
         if outcome.succeeded:
-            await self.window_state.poll_briefly_until_true(lambda: self._selected_index in {position, None})
+            await self.machine_state.poll_briefly_until_true(lambda: self._selected_index in {position, None})
         else:
-            self.window_state.show_command_result(outcome)
+            self.machine_state.show_command_result(outcome)
 
     def action_send_when(self) -> None:
         self._reschedule_prompt(self._selected_prompt())
 
     @work(group="when", exit_on_error=False)
     async def _reschedule_prompt(self, prompt: QueuedPrompt) -> None:
-        when = await self.push_screen_and_await_result(SendWhenDialog(self.window_state, prompt.when))
+        when = await self.push_screen_and_await_result(SendWhenDialog(self.machine_state, prompt.when))
         if when is not None and not (when.kind and when == prompt.when):
-            outcome = await self.window_state.client.run_command(ReschedulePrompt(prompt.id, when))
-            self.window_state.show_command_result(outcome)
+            outcome = await self.machine_state.client.run_command(ReschedulePrompt(prompt.id, when))
+            self.machine_state.show_command_result(outcome)
 
     def action_delete(self) -> None:
         """Remove the selected prompt, after confirmation."""
@@ -274,18 +274,18 @@ class PromptQueueDialog(Dialog[None]):
     async def _confirm_and_remove_prompt(self, prompt: QueuedPrompt) -> None:
         lines = (("For", self._agent_name), ("Text", " ".join(prompt.text.split())))
         if await self.push_screen_and_await_result(
-            ConfirmDialog(self.window_state, "Remove this prompt from the queue?", lines, Dangerous("Remove"))
+            ConfirmDialog(self.machine_state, "Remove this prompt from the queue?", lines, Dangerous("Remove"))
         ):
-            await self.window_state.run_and_report(RemovePrompt(prompt.id), "Removed the prompt")
+            await self.machine_state.run_and_report(RemovePrompt(prompt.id), "Removed the prompt")
 
     @work(group=OPENING, exit_on_error=False)
     async def action_pause(self) -> None:
-        line = find_recipient_entry(self.window_state, self._target)
+        line = find_recipient_entry(self.machine_state, self._target)
         pause = not self._prompt_queue.pause_reason
-        outcome = await self.window_state.client.run_command(
+        outcome = await self.machine_state.client.run_command(
             SetPromptQueuePaused(line.agent.id if line else self._target, pause)
         )
-        self.window_state.show_success_or_error(outcome, "Paused the queue" if pause else "Resumed the queue")
+        self.machine_state.show_success_or_error(outcome, "Paused the queue" if pause else "Resumed the queue")
 
     def action_copy(self) -> None:
         self.copy_with_notice(show.sanitize_for_editing(self._selected_prompt().text), "the prompt")

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 def can_write_to(line: AgentListEntry) -> bool:
@@ -43,10 +43,12 @@ def recipient_for_agent(line: AgentListEntry) -> str:
     return prefix_key_with_machine(line.machine, key or line.agent.address)
 
 
-def get_prompt_draft(window_state: WindowState, lines: Iterable[AgentListEntry]) -> Draft:
+def get_prompt_draft(machine_state: MachineState, lines: Iterable[AgentListEntry]) -> Draft:
     """Return the unsent prompt for exactly these agents, or a new one."""
     recipients = tuple(sorted(map(recipient_for_agent, lines)))
-    return window_state.drafts.get_or_create_prompt_draft(recipients, partial(_resolve_current_recipient, window_state))
+    return machine_state.dashboard.drafts.get_or_create_prompt_draft(
+        recipients, partial(_resolve_current_recipient, machine_state)
+    )
 
 
 def make_draft_for_agent(line: AgentListEntry, slot: str, about: str) -> Draft:
@@ -54,12 +56,12 @@ def make_draft_for_agent(line: AgentListEntry, slot: str, about: str) -> Draft:
     return Draft(slot, about=about, recipients=(recipient_for_agent(line),) if can_write_to(line) else ())
 
 
-def _resolve_current_recipient(window_state: WindowState, recipient: str) -> str:
+def _resolve_current_recipient(machine_state: MachineState, recipient: str) -> str:
     """Return an up-to-date recipient id for a draft's stored `recipient`, since the id can change on a restart.
 
     A mail address is returned unchanged, and so is the id of an agent that is no longer listed.
     """
-    line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
+    line = None if is_mail_recipient(recipient) else find_recipient_entry(machine_state, recipient)
     return recipient_for_agent(line) if line else recipient
 
 
@@ -71,9 +73,9 @@ def is_mail_recipient(recipient: str) -> bool:
     return is_valid_handle(split_machine_and_key(recipient)[1])
 
 
-def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentListEntry | None:
+def find_recipient_entry(machine_state: MachineState, recipient: str) -> AgentListEntry | None:
     """Return a recipient's entry in the agent list, or None if it has been removed."""
-    state, key = window_state.split_key_into_machine_state_and_key(recipient)
+    state, key = machine_state.resolve_key(recipient)
     if state is None:
         return None
     queue = key
@@ -84,16 +86,16 @@ def find_recipient_entry(window_state: WindowState, recipient: str) -> AgentList
     return state.find_agent_list_entry(queue) or next(owners, None) or state.find_agent_list_entry(conversation)
 
 
-def find_destination(window_state: WindowState, recipient: str) -> Destination | None:
+def find_destination(machine_state: MachineState, recipient: str) -> Destination | None:
     """Return where a prompt's attachments go. None for a mail address, or an agent that has been removed."""
-    line = None if is_mail_recipient(recipient) else find_recipient_entry(window_state, recipient)
+    line = None if is_mail_recipient(recipient) else find_recipient_entry(machine_state, recipient)
     if line is None:
         return None
-    return Destination(window_state.machine_state_for_entry(line).client, PromptTarget(line.agent.id))
+    return Destination(machine_state.dashboard.get_machine(line).client, PromptTarget(line.agent.id))
 
 
-def format_recipient_names(window_state: WindowState, recipients: Iterable[str]) -> str:
+def format_recipient_names(machine_state: MachineState, recipients: Iterable[str]) -> str:
     """Return the comma-separated names of the recipients that are still in the agent list."""
     return ", ".join(
-        sorted(line.caption for recipient in recipients if (line := find_recipient_entry(window_state, recipient)))
+        sorted(line.caption for recipient in recipients if (line := find_recipient_entry(machine_state, recipient)))
     )

@@ -29,19 +29,19 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.mail.drafts import Draft, DraftStore
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 AGENT_REMOVED_MESSAGE = "it is no longer in the list"
 _QUEUE_POLL_SECS = 0.02
 
 
-async def send_to_agent(window_state: WindowState, line: AgentListEntry, text: str, source: str) -> SendPromptResult:
+async def send_to_agent(machine_state: MachineState, line: AgentListEntry, text: str, source: str) -> SendPromptResult:
     """Like `send_prompt_or_message`, for a text that is not a draft."""
-    return await send_prompt_or_message(window_state, recipient_for_agent(line), text, source)
+    return await send_prompt_or_message(machine_state, recipient_for_agent(line), text, source)
 
 
 async def send_prompt_or_message(
-    window_state: WindowState,
+    machine_state: MachineState,
     recipient: str,
     text: str,
     source: str,
@@ -54,7 +54,7 @@ async def send_prompt_or_message(
     `source` identifies the text's origin, such as a draft. The same text from the same source reaches an agent only
     once, so it is safe to retry after a lost reply. Set `attach` only if the user wrote all of the text.
     """
-    state, key = window_state.split_key_into_machine_state_and_key(recipient)
+    state, key = machine_state.resolve_key(recipient)
     if state is None:
         return SendPromptResult(succeeded=False, message=AGENT_REMOVED_MESSAGE)
     try:
@@ -65,7 +65,7 @@ async def send_prompt_or_message(
                 return SendPromptResult(succeeded=False, message="it takes only messages, which cannot wait")
             mailed = await state.client.run_command(SendMessage(key, text))
             return SendPromptResult(mailed.succeeded, mailed.message, code=mailed.code)
-        line = find_recipient_entry(window_state, recipient)
+        line = find_recipient_entry(machine_state, recipient)
         if line is None:
             return SendPromptResult(succeeded=False, message=AGENT_REMOVED_MESSAGE)
         prompt_id = _hash_prompt_into_id(source, recipient, text)
@@ -92,33 +92,33 @@ def describe_successful_send(outcome: SendPromptResult, subject: str, name: str)
     return f"Sent {subject} to {name}" if outcome.delivered else f"Queued {subject} for {name}"
 
 
-def start_sending_draft(window_state: WindowState, draft: Draft) -> asyncio.Task[bool]:
+def start_sending_draft(machine_state: MachineState, draft: Draft) -> asyncio.Task[bool]:
     """Send a draft, which stays on disk until every recipient has it. The task's result is whether they all do."""
     draft.sending = True
-    return start_sending(window_state, _send_draft_in_order(window_state, draft))
+    return start_sending(machine_state, _send_draft_in_order(machine_state, draft))
 
 
-def start_sending(window_state: WindowState, send: Coroutine[None, None, bool]) -> asyncio.Task[bool]:
+def start_sending(machine_state: MachineState, send: Coroutine[None, None, bool]) -> asyncio.Task[bool]:
     """Run `send` in a task that outlives the screen. The dashboard waits for it before it exits."""
     task = asyncio.create_task(send)
-    window_state.drafts.send_tasks.add(task)
-    task.add_done_callback(window_state.drafts.send_tasks.discard)
+    machine_state.dashboard.drafts.send_tasks.add(task)
+    task.add_done_callback(machine_state.dashboard.drafts.send_tasks.discard)
     return task
 
 
-async def wait_until_queued(window_state: WindowState, line: AgentListEntry, sending: asyncio.Task[bool]) -> bool:
+async def wait_until_queued(machine_state: MachineState, line: AgentListEntry, sending: asyncio.Task[bool]) -> bool:
     """Return True once a prompt is in the agent's queue or delivered, and False if it is refused.
 
     `line` is the agent's entry from before the send. The engine replies only after the delivery, which can take
     seconds. A queued prompt is safe, so the user need not wait for that.
     """
     earlier = {prompt.id for prompt in line.agent.queue.prompts}
-    earlier_outcome = window_state.last_outcome
+    earlier_outcome = machine_state.dashboard.last_outcome
     while not sending.done():
-        current = window_state.find_agent_list_entry(line.identity)
+        current = machine_state.find_agent_list_entry(line.identity)
         if current and any(prompt.id not in earlier for prompt in current.agent.queue.prompts):
-            if window_state.last_outcome is earlier_outcome:  # otherwise the send has just reported its own
-                window_state.show_success(f"Sending to {line.caption} …")
+            if machine_state.dashboard.last_outcome is earlier_outcome:  # otherwise the send has just reported its own
+                machine_state.show_success(f"Sending to {line.caption} …")
             return True
         await asyncio.wait([sending], timeout=_QUEUE_POLL_SECS)
     return sending.result()
@@ -148,36 +148,37 @@ async def update_drafts_after_late_success(drafts: DraftStore, machine: str, com
                 await drafts.delete(draft)
 
 
-async def _send_draft_in_order(window_state: WindowState, draft: Draft) -> bool:
+async def _send_draft_in_order(machine_state: MachineState, draft: Draft) -> bool:
     text = draft.text
     try:
-        async with window_state.drafts.send_locks[draft.recipients]:
-            outcome = await _send_draft(window_state, draft)
+        async with machine_state.dashboard.drafts.send_locks[draft.recipients]:
+            outcome = await _send_draft(machine_state, draft)
     except SotError as error:
         draft.send_error = f"Not sent: {error.message}"
         outcome = CommandOutcome(succeeded=False, message=draft.send_error)
     finally:
         draft.sending = False
-    window_state.show_command_result(outcome)
+    machine_state.show_command_result(outcome)
     if outcome.succeeded:
         await remember_prompt(text)
     return outcome.succeeded
 
 
-async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome:
-    if await window_state.drafts.was_sent_or_deleted_elsewhere(draft):
+async def _send_draft(machine_state: MachineState, draft: Draft) -> CommandOutcome:
+    dashboard = machine_state.dashboard
+    if await dashboard.drafts.was_sent_or_deleted_elsewhere(draft):
         return CommandOutcome(succeeded=False, message=draft.send_error)
     draft.send_error = ""
     # Save before sending, so that a crash during the send loses no text.
-    await window_state.drafts.save(draft)
+    await dashboard.drafts.save(draft)
     names = {}
     for key in draft.recipients:
-        line = find_recipient_entry(window_state, key)
+        line = find_recipient_entry(machine_state, key)
         names[key] = line.caption if line else "an agent"
     sent = await asyncio.gather(
         *(
             send_prompt_or_message(
-                window_state, key, draft.text, draft.id_shared_across_dashboards, attach=True, when=draft.when
+                machine_state, key, draft.text, draft.id_shared_across_dashboards, attach=True, when=draft.when
             )
             for key in draft.recipients
         )
@@ -191,13 +192,13 @@ async def _send_draft(window_state: WindowState, draft: Draft) -> CommandOutcome
             format_command_failure(f"sent to {names[key]}", outcome.message, outcome.code)
             for key, outcome in failed.items()
         )
-        await window_state.drafts.save(draft)
+        await dashboard.drafts.save(draft)
         summary = draft.send_error if len(sent) == 1 else f"Not sent to {len(failed)} of {len(sent)} agents"
         return CommandOutcome(
             succeeded=False,
             message=f"{summary.rstrip('.')}. Your text is kept in the drafts ({key_label_for('drafts')})",
         )
-    await window_state.drafts.delete(draft)
+    await dashboard.drafts.delete(draft)
     if len(sent) == 1:
         return CommandOutcome(
             succeeded=True, message=describe_successful_send(sent[0], "your prompt", names[draft.recipients[0]])

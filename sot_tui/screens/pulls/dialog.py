@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.engine.client import PullRequestJobProgress, PullRequestPreview
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 90
 _LABEL_CELLS = 11
@@ -71,7 +71,7 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         key: str,
         into: str = "",
         merge_locally: Callable[[], object] | None = None,
@@ -85,7 +85,7 @@ class PullRequestDialog(YesNoDialog[None]):
         asked for a pull request. If not, a project that is not on GitHub goes straight to the local merge dialog.
         `on_done` is called when the dialog closes after a success.
         """
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._was_chosen = was_chosen
         self._on_done = on_done
         self._key = key
@@ -137,7 +137,7 @@ class PullRequestDialog(YesNoDialog[None]):
     def _cancel_running_job(self) -> None:
         """Stop the project's check command if it is running."""
         if self._running_job:
-            cancel = self.window_state.client.run_command(CancelPullRequestJob(self._running_job))
+            cancel = self.machine_state.client.run_command(CancelPullRequestJob(self._running_job))
             self.app.run_worker(cancel, exit_on_error=False)
 
     # -- planning ------------------------------------------------------------------------------------------------------
@@ -155,12 +155,14 @@ class PullRequestDialog(YesNoDialog[None]):
     @work(group="plan", exclusive=True, exit_on_error=False)
     async def _fetch_pull_request_plan(self) -> None:
         """Ask the engine for the next step, and fill in the title, the body and the merge methods from its plan."""
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line is None:
             self._plan = None
             self._error = jobs.AGENT_GONE
         else:
-            job = await jobs.run_pull_request_job(self.window_state, PlanNextPullRequestStep(line.agent.id, self._into))
+            job = await jobs.run_pull_request_job(
+                self.machine_state, PlanNextPullRequestStep(line.agent.id, self._into)
+            )
             self._plan = job.plan
             self._error = "" if job.plan else job.message
             if job.is_not_on_github and not self._was_chosen and self.is_active:
@@ -194,7 +196,7 @@ class PullRequestDialog(YesNoDialog[None]):
             return reason
         if name == "reply":
             return follow_up.explain_why_fix_cannot_be_requested(
-                self.window_state, self._key, has_prompt=bool(self._fix_prompt)
+                self.machine_state, self._key, has_prompt=bool(self._fix_prompt)
             )
         if self._plan is None or self._output:
             return f"{self._error}. Press {key_label_for('reload', KeyContext.PULL_REQUEST)} to look again"
@@ -211,7 +213,7 @@ class PullRequestDialog(YesNoDialog[None]):
             return
         plan = self._plan
         width = self.usable_width(_MAX_WIDTH) - 1
-        heading = self.window_state.prefix_title_with_machine(plan.heading if plan else "Pull request")
+        heading = self.machine_state.prefix_title_with_machine(plan.heading if plan else "Pull request")
         self.set_widget_line("pull-heading", heading, "b")
         editable = plan if not self._output else None
         shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))
@@ -271,7 +273,7 @@ class PullRequestDialog(YesNoDialog[None]):
 
     def action_confirm(self) -> None:
         """Run the planned step, or show the plan's next page if the user has not seen all of it."""
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line is None or self._plan is None:
             self._error = jobs.AGENT_GONE
         elif self.get_cached_child("pull-details", MustReadTextView).scroll_down_if_end_unseen():
@@ -304,10 +306,10 @@ class PullRequestDialog(YesNoDialog[None]):
         self._update_display()
 
     async def _run_pull_request_step(self, command: RunPlannedPullRequestStep) -> None:
-        job = await jobs.run_pull_request_job(self.window_state, command, self._show_progress)
+        job = await jobs.run_pull_request_job(self.machine_state, command, self._show_progress)
         self._running_job = ""
         if job.succeeded:
-            await jobs.mark_finished_turn_seen(self.window_state, self._key)
+            await jobs.mark_finished_turn_seen(self.machine_state, self._key)
         self._fix_prompt = job.fix_prompt
         self._output = job.output
         self._close_or_show_error(CommandOutcome(job.succeeded, job.message))
@@ -316,7 +318,9 @@ class PullRequestDialog(YesNoDialog[None]):
         """Send the agent a prompt that asks it to commit, resolve the conflicts or fix the failure."""
 
         async def send_fix_prompt_to_agent(task: str) -> None:
-            self._close_or_show_error(await follow_up.send_fix_prompt(self.window_state, self._key, task, self._source))
+            self._close_or_show_error(
+                await follow_up.send_fix_prompt(self.machine_state, self._key, task, self._source)
+            )
 
         self._progress = "Sending …"
         self.app.run_worker(send_fix_prompt_to_agent(self._fix_prompt), exit_on_error=False)
@@ -336,7 +340,7 @@ class PullRequestDialog(YesNoDialog[None]):
                 screen.dismiss()
             if self._on_done:
                 self._on_done()
-        self.window_state.show_command_result(outcome)
+        self.machine_state.show_command_result(outcome)
 
     def action_merge(self) -> None:
         """Switch to the dialog for a local merge."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from sot_tui.engine.client import PullRequestFeedbackPreview
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 110
 _STATUS_LINES = 3
@@ -43,9 +43,9 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
     HIDES_UNAVAILABLE_KEYS = True
     SCROLLED = "feedback-text"
 
-    def __init__(self, window_state: WindowState, key: str) -> None:
+    def __init__(self, machine_state: MachineState, key: str) -> None:
         """Create the dialog for the agent whose key in the agent list is `key`."""
-        super().__init__(window_state)
+        super().__init__(machine_state)
         self._key = key
         self._feedback: PullRequestFeedbackPreview | None = None
         self._is_busy = True
@@ -67,11 +67,11 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
 
     @work(exit_on_error=False)
     async def _fetch_feedback(self) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
+        line = self.machine_state.find_agent_list_entry(self._key)
         if line is None:
             self._show_status(jobs.AGENT_GONE, is_error=True)
             return
-        job = await jobs.run_pull_request_job(self.window_state, ReadPullRequestFeedback(line.agent.id))
+        job = await jobs.run_pull_request_job(self.machine_state, ReadPullRequestFeedback(line.agent.id))
         self._feedback = job.feedback
         if job.feedback is None:
             self._show_status(job.message, is_error=True)
@@ -117,14 +117,14 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
 
     async def _send_or_mark_feedback_seen(self, feedback: PullRequestFeedbackPreview, *, send: bool) -> None:
         """Mark the feedback as handled, after sending it if `send` is set. A failure keeps the dialog open."""
-        window_state = self.window_state
+        machine_state = self.machine_state
         subject = f"the feedback on #{feedback.number}"
         outcome = CommandOutcome(succeeded=True, message=f"Marked {subject} as seen")
         if send:
-            outcome = await follow_up.send_fix_prompt(window_state, self._key, feedback.text, self._source, subject)
-        line = window_state.find_agent_list_entry(self._key)
+            outcome = await follow_up.send_fix_prompt(machine_state, self._key, feedback.text, self._source, subject)
+        line = machine_state.find_agent_list_entry(self._key)
         if outcome.succeeded and line:
-            marked = await window_state.client.run_command(
+            marked = await machine_state.client.run_command(
                 MarkPullRequestFeedbackHandled(line.agent.id, feedback.feedback_ids)
             )
             outcome = outcome if marked.succeeded else marked
@@ -133,7 +133,7 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
             return
         if self.is_active:
             self.dismiss(send)
-        window_state.show_command_result(outcome)
+        machine_state.show_command_result(outcome)
 
     def action_copy(self) -> None:
         if self._feedback:

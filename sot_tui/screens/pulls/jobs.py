@@ -10,13 +10,13 @@ from sot_tui.engine.client import Command, PullRequestJobProgress, WaitForPullRe
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 AGENT_GONE = "That agent is no longer in the list"
 
 
 async def run_pull_request_job(
-    window_state: WindowState,
+    machine_state: MachineState,
     command: Command[PullRequestJobProgress],
     on_progress: Callable[[PullRequestJobProgress], None] = lambda _: None,
 ) -> PullRequestJobProgress:
@@ -25,17 +25,17 @@ async def run_pull_request_job(
     If the connection to the engine is lost, the returned status is a failure.
     """
     try:
-        job = await window_state.client.run_command(command)
+        job = await machine_state.client.run_command(command)
         while not job.done:
             on_progress(job)
-            job = await window_state.client.run_command(WaitForPullRequestJob(job.id))
+            job = await machine_state.client.run_command(WaitForPullRequestJob(job.id))
     except SotError as error:
         return PullRequestJobProgress.failure(error.message)
     return job
 
 
-async def mark_finished_turn_seen(window_state: WindowState, key: str) -> None:
+async def mark_finished_turn_seen(machine_state: MachineState, key: str) -> None:
     """Mark an agent's finished turn as seen, since the user has acted on it."""
-    line = window_state.find_agent_list_entry(key)
+    line = machine_state.find_agent_list_entry(key)
     if line:
-        await window_state.mark_turn_seen(line.agent)
+        await machine_state.mark_turn_seen(line.agent)

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.conversation.values import Transcript
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 PageRow = tuple[StyledTextSpan, ...]
 """One row on the screen. A span's `part` may name several styles, separated by spaces."""
@@ -70,10 +70,10 @@ class TaskPage:
         self._exchanges: list[Exchange] = []
         self._messages: list[InboxMessage] = []
 
-    def start_reading(self, machine: WindowState, line: AgentListEntry) -> bool:
+    def start_reading(self, machine: MachineState, line: AgentListEntry) -> bool:
         """Return whether the caller should call `read`: once for each finished turn, and for each new message."""
         session = line.agent.session
-        transcript = transcript_for_agent(machine, line)
+        transcript = transcript_for_agent(machine.dashboard, line)
         if not (session and transcript):
             return False
         turn = (transcript, session.finished, session.answer, line.agent.mail)
@@ -81,9 +81,9 @@ class TaskPage:
         self._read_for = turn
         return is_new
 
-    async def read(self, machine: WindowState, line: AgentListEntry, width: int) -> None:
+    async def read(self, machine: MachineState, line: AgentListEntry, width: int) -> None:
         """Read the task's conversation, and render its answers for a page of this width."""
-        transcript = transcript_for_agent(machine, line)
+        transcript = transcript_for_agent(machine.dashboard, line)
         session = line.agent.session
         if not (transcript and session):
             return
@@ -97,8 +97,8 @@ class TaskPage:
         self._exchanges = exchanges
         self._messages = messages
 
-    def list_parts(self, machine: WindowState, line: AgentListEntry) -> list[PagePart]:
-        is_read = self._transcript == transcript_for_agent(machine, line)
+    def list_parts(self, machine: MachineState, line: AgentListEntry) -> list[PagePart]:
+        is_read = self._transcript == transcript_for_agent(machine.dashboard, line)
         fleet = machine.fleet
         now = machine.now()
         return [

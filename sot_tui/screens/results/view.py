@@ -16,7 +16,7 @@ from sot_tui.work import summary
 if TYPE_CHECKING:
     from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _STYLES = {
     "dim": "$faint",
@@ -38,17 +38,17 @@ class TaskResultView(show.SanitizedTextWidget):
 
     def __init__(self) -> None:
         super().__init__(id="result")
-        self._shown: tuple[WindowState, AgentListEntry, int, int] | None = None
+        self._shown: tuple[MachineState, AgentListEntry, int, int] | None = None
         self._page = TaskPage()
 
-    def show_result(self, machine: WindowState, line: AgentListEntry, width: int, max_rows: int) -> None:
+    def show_result(self, machine: MachineState, line: AgentListEntry, width: int, max_rows: int) -> None:
         self._shown = machine, line, width, max(1, max_rows)
         if self._page.start_reading(machine, line):
             self._read_page(machine, line, width)
         self._draw()
 
     @work(group="result", exclusive=True, exit_on_error=False)
-    async def _read_page(self, machine: WindowState, line: AgentListEntry, width: int) -> None:
+    async def _read_page(self, machine: MachineState, line: AgentListEntry, width: int) -> None:
         await self._page.read(machine, line, width)
         self._draw()
 

@@ -31,7 +31,7 @@ class ReviewAvailability:
     """
 
     def __init__(self, surface: ReviewSurface, review_pass: ReviewPass, get_task: Callable[[], OpenTask]) -> None:
-        self._machine = surface.screen.window_state
+        self._machine = surface.screen.machine_state
         self._diff = surface.diff
         self._search = surface.search
         self._pass = review_pass
@@ -54,7 +54,9 @@ class ReviewAvailability:
         """On the round's summary, refuse the actions that need an open task. Return "" for all others."""
         if not self._task.is_closed:
             return ""
-        if name == "merge" and not (accepted.list_accepted(self._machine) or self._pass.find_task_to_take_out()):
+        if name == "merge" and not (
+            accepted.list_accepted(self._machine.dashboard) or self._pass.find_task_to_take_out()
+        ):
             return "No accepted task has anything to merge"
         if name == "next_waiting" and not (self._pass.find_next("") or self._pass.list_decided(Verdict.SKIPPED)):
             return "No task waits for you"
@@ -69,9 +71,9 @@ class ReviewAvailability:
             return f"{self._task.name} has not started"
         if name in _NEEDS_DIFF | {"switch_view"} and not self._diff.files:
             return "There are no changes here"
-        if name == "open_editor" and self._machine.machine:
+        if name == "open_editor" and self._machine.name:
             return (
-                f"That file is on {self._machine.machine}. To edit it there, press "
+                f"That file is on {self._machine.name}. To edit it there, press "
                 f"{key_label_for('shell', KeyContext.CHANGES)} for a shell"
             )
         if name == "untested" and not self._diff.untested:
@@ -138,7 +140,7 @@ class ReviewAvailability:
         return task.decisions.find_label(action.name) or action.label
 
     def _label_merge_key(self) -> str:
-        count = len(accepted.list_accepted(self._machine))
+        count = len(accepted.list_accepted(self._machine.dashboard))
         if count:
             return f"merge {count}"
         return "commit" if would_merge_only_commit(self._task.diffs.shown.status) else "merge"

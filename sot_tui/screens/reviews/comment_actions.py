@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.reviews.diff_view import DiffView
     from sot_tui.screens.reviews.file_list import ChangedFileList
     from sot_tui.screens.text_box.box import TextBox
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MAX_EDITOR_ROWS = 8
 
@@ -64,10 +64,10 @@ class CommentEditor:
         edits_finding = bool(comment.author) and comment.text != self.field.text
         return comment._replace(text=self.field.text, edited=comment.edited or edits_finding)
 
-    async def edit_in_editor(self, window_state: WindowState) -> None:
-        error = await self.field.edit_in_editor(window_state)
+    async def edit_in_editor(self, machine_state: MachineState) -> None:
+        error = await self.field.edit_in_editor(machine_state)
         if error:
-            window_state.show_error(error)
+            machine_state.show_error(error)
 
     def close(self, *, is_finished: bool) -> None:
         """Stop editing the comment and save it, or delete it if it is empty.
@@ -167,12 +167,12 @@ class CommentActions(ActionGroup):
         if comment is None or comment.sent:
             if view.screen_row_at_cursor is None:
                 onward, reply = (key_label_for(name, KeyContext.CHANGES) for name in ("next_change", "reply"))
-                self.window_state.show_error(
+                self.machine_state.show_error(
                     f"A comment is about a line of code. Press {onward} to go to one, or {reply} to write to the agent"
                 )
                 return
             if not view.selected_code_rows():
-                self.window_state.show_error("Select lines of code in one file first")
+                self.machine_state.show_error("Select lines of code in one file first")
                 return
             path = view.get_path_and_line_at_cursor()[0]
             blob = next(file.blobs[1] for file in view.files if file.path == path)
@@ -183,7 +183,7 @@ class CommentActions(ActionGroup):
         if self.findings.scroll_to_unseen_part(comment):
             return
         if comment.path not in view.rows and not comment.author:
-            self.window_state.show_error(
+            self.machine_state.show_error(
                 f"That file is not in this view. Press {key_label_for('next_view', KeyContext.CHANGES)} for another"
             )
             return
@@ -206,7 +206,7 @@ class CommentActions(ActionGroup):
                 self.comments.save_comment(new)
         self.redraw()
         send = key_label_for("send", KeyContext.CHANGES)
-        self.window_state.show_success(f"Added {pluralize(count, 'comment')}. Press {send} to send")
+        self.machine_state.show_success(f"Added {pluralize(count, 'comment')}. Press {send} to send")
 
     @in_worker("delete")
     async def action_delete(self) -> None:
@@ -218,7 +218,7 @@ class CommentActions(ActionGroup):
             self.findings.drop(comment)
             return
         facts = (("Comment", comment.text),)
-        dialog = ConfirmDialog(self.window_state, "Delete this comment?", facts, Dangerous("Delete"))
+        dialog = ConfirmDialog(self.machine_state, "Delete this comment?", facts, Dangerous("Delete"))
         choice: int = 1 if comment.sent else await self._screen.push_screen_and_await_result(dialog)
         if choice:
             self.comments.delete_comment(comment)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Command, CommandOutcome
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
     from sot_tui.work.reviews.values import ReviewComment, ReviewedVersion
 
 _PROMPT_PREFIX = "prompt:"
@@ -31,8 +31,8 @@ _PROMPT_PREFIX = "prompt:"
 class ReviewComments:
     """The user's comments and viewed-file marks on one agent's diff. `by_id` holds the comments oldest first."""
 
-    def __init__(self, window_state: WindowState, folder: str) -> None:
-        self._window_state = window_state
+    def __init__(self, machine_state: MachineState, folder: str) -> None:
+        self._machine_state = machine_state
         self._folder = folder
         self.by_id: dict[str, ReviewComment] = {}
         self.viewed: set[str] = set()
@@ -58,7 +58,7 @@ class ReviewComments:
         if comment.author and not comment.sent:
             return "Draft" if comment.draft else "Kept, not sent yet"
         if comment.sent.startswith(_PROMPT_PREFIX):
-            queued = {prompt.id for queue in self._window_state.fleet.queues.values() for prompt in queue.prompts}
+            queued = {prompt.id for queue in self._machine_state.fleet.queues.values() for prompt in queue.prompts}
             return "Queued" if comment.sent.removeprefix(_PROMPT_PREFIX) in queued else "Sent"
         if comment.sent:
             return self._delivery_status.get(comment.sent, "Delivered")
@@ -98,9 +98,9 @@ class ReviewComments:
         while self._unsaved:
             key = min(self._unsaved)  # comments first
             write = self._unsaved[key]
-            outcome = await self._window_state.client.run_command(write)
+            outcome = await self._machine_state.client.run_command(write)
             if not outcome.succeeded:
-                self._window_state.show_error(
+                self._machine_state.show_error(
                     f"Not saved: {outcome.message}. Send or copy your comments before you leave"
                 )
                 return
@@ -120,9 +120,9 @@ class ReviewComments:
         """Send the finished comments to the agent, and return whether that worked. Those sent before are deleted."""
         ready = self.comments_ready_to_send
         text = format_comments(ready)
-        outcome = await send_to_agent(self._window_state, line, text, " ".join(comment.id for comment in ready))
+        outcome = await send_to_agent(self._machine_state, line, text, " ".join(comment.id for comment in ready))
         if not outcome.succeeded:
-            self._window_state.show_error(f"Your comments are kept. Not sent: {outcome.message}")
+            self._machine_state.show_error(f"Your comments are kept. Not sent: {outcome.message}")
             return False
         sent = _PROMPT_PREFIX + outcome.id if outcome.id else short_hash(text[:HEAD_CHARS])
         for comment in list(self.by_id.values()):
@@ -132,7 +132,7 @@ class ReviewComments:
                 self.delete_comment(comment)
             elif comment in ready:
                 self.save_comment(comment._replace(sent=sent))
-        self._window_state.show_success(
+        self._machine_state.show_success(
             describe_successful_send(outcome, pluralize(len(ready), "comment"), line.caption)
         )
         await self.update_delivery_status(line.agent.address)
@@ -143,7 +143,7 @@ class ReviewComments:
         if handle and any(
             comment.sent and not comment.sent.startswith(_PROMPT_PREFIX) for comment in self.by_id.values()
         ):
-            page = await self._window_state.client.run_command(ReadInbox(handle))
+            page = await self._machine_state.client.run_command(ReadInbox(handle))
             self._delivery_status |= {
                 short_hash(message.text): message_list.describe_delivery(message) for message in page.messages
             }

@@ -66,7 +66,7 @@ class TaskDecisions(ActionGroup):
 
     @property
     def _line(self) -> AgentListEntry | None:
-        return self.window_state.find_agent_list_entry(self._key)
+        return self.machine_state.find_agent_list_entry(self._key)
 
     def go_on(self, line: AgentListEntry, verdict: Verdict) -> None:
         """Record the verdict and open the next task. An agent without a task's page stays on the screen.
@@ -88,18 +88,18 @@ class TaskDecisions(ActionGroup):
         line = self._line
         work = self._get_read_work()
         # While a prompt is being sent, the last task is still on the screen, so the user has not seen this one.
-        if self.window_state.typed_at < self._pass.waited_until:
+        if self.dashboard.typed_at < self._pass.waited_until:
             key = key_label_for("accept_task", KeyContext.CHANGES)
-            self.window_state.show_error(f"You pressed {key} before this task was shown, so it is not accepted")
+            self.machine_state.show_error(f"You pressed {key} before this task was shown, so it is not accepted")
         elif line and line.agent.planned_task:
             self._act_on_planned_task(line, "accept_task")
         elif line and work:
             # a mark on an earlier version of the work would undo this acceptance
-            self.window_state.marked.discard(line.identity)
-            self.window_state.last_outcome = None  # the status line is about an earlier task
-            accepted.accept(self.window_state, line, work)
+            self.dashboard.marked.discard(line.identity)
+            self.dashboard.last_outcome = None  # the status line is about an earlier task
+            accepted.accept(self.machine_state, line, work)
             if line.is_blocked:
-                self.window_state.show_error(f"Accepted, but it cannot land. {obstacle_text.describe_way_on(line)}")
+                self.machine_state.show_error(f"Accepted, but it cannot land. {obstacle_text.describe_way_on(line)}")
             else:
                 self.go_on(line, Verdict.ACCEPTED)
 
@@ -112,7 +112,7 @@ class TaskDecisions(ActionGroup):
     @in_worker(OPENING)
     async def action_end(self) -> None:
         """Reject the task. That deletes nothing and can be undone, so it is not confirmed."""
-        state = self.window_state
+        state = self.machine_state
         line = self._line
         if line is None:
             return
@@ -129,7 +129,7 @@ class TaskDecisions(ActionGroup):
         """Return the task of the last decision or, before the first, this one if it is accepted or rejected."""
         last = self._pass.last_decided
         if last:
-            return self.window_state.local_machine_state.find_agent_list_entry(last.key)
+            return self.dashboard.local.find_agent_list_entry(last.key)
         line = self._line
         return line if line and (accepted.is_accepted(line) or accepted.is_rejected(line)) else None
 
@@ -141,7 +141,7 @@ class TaskDecisions(ActionGroup):
         if line is None:
             return
         is_skip = last is not None and last.verdict is Verdict.SKIPPED
-        if is_skip or await accepted.take_back(self.window_state.local_machine_state, line):
+        if is_skip or await accepted.take_back(self.dashboard.local, line):
             self._pass.forget_last()
             self._go_to(line)
 
@@ -168,10 +168,10 @@ class TaskDecisions(ActionGroup):
             await self._open_prompt_box(line)
 
     def _has_open_dialog(self, line: AgentListEntry) -> bool:
-        return line.state is State.BLOCKED and line.agent.has_open_dialog(self.window_state.now())
+        return line.state is State.BLOCKED and line.agent.has_open_dialog(self.machine_state.now())
 
     async def _answer_dialog(self, line: AgentListEntry) -> None:
-        state = self.window_state
+        state = self.machine_state
         reported = find_reported_question(line.agent, state.now())
         question = await sending.fetch_question(state, line, reported, whole=True)
         if isinstance(question, CommandOutcome):
@@ -188,10 +188,10 @@ class TaskDecisions(ActionGroup):
     async def _open_prompt_box(self, line: AgentListEntry) -> None:
         if self.prompt_bar is None:
             self.prompt_bar = PromptBoxWithQueueSummary(
-                self.window_state.local_machine_state, self._screen.refresh_on_clock_tick, self._go_on_when_sent
+                self.dashboard.local, self._screen.refresh_on_clock_tick, self._go_on_when_sent
             )
             await self._screen.mount(self.prompt_bar, before="#message")
-        await self.prompt_bar.open(get_prompt_draft(self.window_state.local_machine_state, [line]))
+        await self.prompt_bar.open(get_prompt_draft(self.dashboard.local, [line]))
 
     def close_prompt_box(self) -> None:
         """Take the prompt box off the screen. What is typed in it stays as a draft."""
@@ -208,13 +208,13 @@ class TaskDecisions(ActionGroup):
     @in_worker(OPENING)
     async def go_on_after(self, line: AgentListEntry, sending_text: asyncio.Task[bool]) -> None:
         """Open the next task once a prompt is queued. Keys wait until then, since they are meant for that task."""
-        if await wait_until_queued(self.window_state, line, sending_text) and self._screen.is_open:
+        if await wait_until_queued(self.machine_state, line, sending_text) and self._screen.is_open:
             self.go_on(line, Verdict.SENT_BACK)
 
     @in_worker(OPENING)
     async def action_feedback(self) -> None:
         """Send a failed check or merge back. Otherwise show the check or the pull request's feedback."""
-        state = self.window_state
+        state = self.machine_state
         line = self._line
         if line is None:
             return
@@ -237,8 +237,8 @@ class TaskDecisions(ActionGroup):
             self.go_on(line, Verdict.SENT_BACK)
 
     async def _unblock(self, line: AgentListEntry) -> None:
-        step, outcome = await unblocking.unblock(self.window_state, line)
-        self.window_state.show_command_result(outcome)
+        step, outcome = await unblocking.unblock(self.machine_state, line)
+        self.machine_state.show_command_result(outcome)
         current = self._line
         if not outcome.succeeded or current is None:
             return
@@ -252,10 +252,10 @@ class TaskDecisions(ActionGroup):
     def _has_failure_to_send(self, line: AgentListEntry) -> bool:
         """Return whether the task waits because of a failed check. Its page then shows the output."""
         has_failed = line.task_status is not None and line.task_status.cause is Cause.CHECK_FAILED
-        return has_failed and not prefers_pull_request(line, self.window_state.now())
+        return has_failed and not prefers_pull_request(line, self.machine_state.now())
 
     async def _send_failure(self, line: AgentListEntry) -> bool:
-        state = self.window_state
+        state = self.machine_state
         output = await state.client.run_command(ReadCheckOutput(line.agent.id))
         has_prompt = bool(output.fix_prompt)
         reason = output.error or follow_up.explain_why_fix_cannot_be_requested(state, self._key, has_prompt=has_prompt)
@@ -300,7 +300,7 @@ class TaskDecisions(ActionGroup):
         # Rejecting stops an agent at work, which cannot be undone, so that needs the list's confirmation.
         if not (line.task_status and line.has_page):
             return f"{line.caption} has no result to reject. {how_to_end}"
-        if not self.window_state.fleet.keeps_decisions:
+        if not self.machine_state.fleet.keeps_decisions:
             return f"Its daemon is too old to reject tasks. {how_to_end}"
         return ""
 
@@ -344,4 +344,4 @@ class TaskDecisions(ActionGroup):
             return obstacle_text.label_key(line)
         if line.task_status.cause is Cause.DID_NOT_LAND or self._has_failure_to_send(line):
             return "send back"
-        return "feedback" if prefers_pull_request(line, self.window_state.now()) else ""
+        return "feedback" if prefers_pull_request(line, self.machine_state.now()) else ""

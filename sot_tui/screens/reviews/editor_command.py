@@ -14,7 +14,7 @@ from sot_tui.work.reviews.values import DiffRange
 if TYPE_CHECKING:
     from sot_tui.screens.reviews.diff_view import DiffView
     from sot_tui.screens.reviews.loading import LoadedDiff
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _PLACEHOLDER = re.compile(r"\{(file|line|base|folder)\}")
 """A placeholder in the editor command, such as `{file}`."""
@@ -52,7 +52,7 @@ def build_open_in_editor_command(
 
 
 async def open_line_at_cursor(
-    window_state: WindowState, view: DiffView, shown: LoadedDiff, diff_range: DiffRange
+    machine_state: MachineState, view: DiffView, shown: LoadedDiff, diff_range: DiffRange
 ) -> None:
     """Open the line under the cursor in the external editor or diff viewer."""
     status = shown.status
@@ -60,9 +60,9 @@ async def open_line_at_cursor(
     base = status.head if diff_range is DiffRange.UNCOMMITTED and status.head else shown.version.fork
     values = {"file": f"{status.top}/{path}", "line": str(line), "base": base, "folder": status.top}
     is_deleted = any(file.path == path and file.status == "deleted" for file in view.files)
-    commands = window_state.editor, window_state.viewer
+    commands = machine_state.dashboard.editor, machine_state.dashboard.viewer
     argv = await run_in_daemon_thread(lambda: build_open_in_editor_command(*commands, is_deleted=is_deleted, **values))
     if isinstance(argv, str):
-        window_state.show_error(argv)
+        machine_state.show_error(argv)
     else:
-        window_state.show_error(await suspend_dashboard_and_run_program(view.app, argv, status.top))
+        machine_state.show_error(await suspend_dashboard_and_run_program(view.app, argv, status.top))

@@ -13,7 +13,7 @@ from sot_tui.screens.results.page import PagePart
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _SHOWN_LINES = 20
 
@@ -38,7 +38,7 @@ class FailureOutput:
         self._requested_for = check
         return is_new
 
-    async def read(self, machine: WindowState, line: AgentListEntry) -> None:
+    async def read(self, machine: MachineState, line: AgentListEntry) -> None:
         self._output = await machine.client.run_command(ReadCheckOutput(line.agent.id))
         self._read_for = line.check
 

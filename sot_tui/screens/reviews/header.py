@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.reviews.loading import LoadedDiff
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _STATE_STYLES = {"warn": "b $error", "removed": "$state-error", "blocked": "b $state-blocked", "done": "$state-done"}
 
@@ -79,9 +79,9 @@ def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: fl
     return [note] if note else []
 
 
-def format_title(machine: WindowState, line: AgentListEntry, progress: str, width: int) -> Content:
+def format_title(machine: MachineState, line: AgentListEntry, progress: str, width: int) -> Content:
     """Return a task's title with its state, so that a warning is in sight wherever the page is scrolled to."""
-    project = name_projects(machine.all_agents.entries.values()).get(line.project, "")
+    project = name_projects(machine.dashboard.all_agents.entries.values()).get(line.project, "")
     right = show.make_sanitized_content("  " + " · ".join(filter(None, (project, progress))), "$second")
     word = format_word(machine.fleet, line, machine.now())
     notes = format_notes(machine.fleet, line, machine.now(), narrow=True)

@@ -70,7 +70,7 @@ class DiffNavigation(ActionGroup):
         elif self._findings.undecided_ids:
             self._findings.go_to_next(self.diff.cursor_screen_row_index + direction, direction)
         elif not self.diff.jump_to_change(direction):
-            self.window_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
+            self.machine_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
     def go_to_first_concern(self) -> None:
         """Go to the first finding, or else to the first untested change. A page is read from its top instead."""
@@ -100,7 +100,7 @@ class DiffNavigation(ActionGroup):
             try:
                 await self._folding.expand_context(spot.file, row, self._loader)
             except UnreadableError as error:
-                self.window_state.show_error(f"Those lines could not be read: {error.message}")
+                self.machine_state.show_error(f"Those lines could not be read: {error.message}")
         elif spot.row == HEADER_ROW:
             self._folding.toggle_file(spot.file)
 
@@ -108,7 +108,7 @@ class DiffNavigation(ActionGroup):
         """Mark the current file as viewed, fold it and go to the next unviewed file. If it is viewed, unmark it."""
         number = self.diff.screen_row_at_cursor.file if self.diff.screen_row_at_cursor else 0
         if not self._folding.files[number].fingerprint:
-            self.window_state.show_error("This file was not read, so a later change in it would go unnoticed")
+            self.machine_state.show_error("This file was not read, so a later change in it would go unnoticed")
             return
         target = self._folding.toggle_viewed(number)
         self.files.select_key(f"file:{target}")

@@ -47,7 +47,7 @@ class OpenTask:
         self, surface: ReviewSurface, line: AgentListEntry, review_pass: ReviewPass, reading: TaskReading
     ) -> None:
         screen = surface.screen
-        self._machine = screen.window_state
+        self._machine = screen.machine_state
         self.key = line.identity
         self.name = line.caption
         self.folder = "" if line.agent.planned_task else line.agent.work_folder

@@ -15,14 +15,14 @@ from sot_tui.screens.reviews.status_text import find_git_status
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
     from sot_tui.work.reviews.values import DiffRange, ReviewedVersion
 
 
 class TaskReading:
     """What has been read of one task. Reading marks nothing as seen."""
 
-    def __init__(self, machine: WindowState, line: AgentListEntry, width: int) -> None:
+    def __init__(self, machine: MachineState, line: AgentListEntry, width: int) -> None:
         self.key = line.identity
         self.page = TaskPage()
         self.failure = FailureOutput()

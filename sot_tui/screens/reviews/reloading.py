@@ -66,7 +66,7 @@ class DiffReloader(ActionGroup):
 
     def follow_git_status(self) -> None:
         """Reload if the agent has made new changes."""
-        status = self.window_state.fleet.git.get(self._folder)
+        status = self.machine_state.fleet.git.get(self._folder)
         shown = self.shown.status
         # A newer status of the same version only refreshes the header. Another version is reloaded, unless loading it
         # has failed before.
@@ -105,8 +105,8 @@ class DiffReloader(ActionGroup):
             )
 
     def mark_untested_changes(self) -> None:
-        line = self.window_state.find_agent_list_entry(self._key)
-        check = get_current_check(line.agent, self.window_state.now()) if line else None
+        line = self.machine_state.find_agent_list_entry(self._key)
+        check = get_current_check(line.agent, self.machine_state.now()) if line else None
         untested = check.evidence.untested if check else ()
         if untested != self._view.untested:
             self._view.untested = untested
@@ -116,17 +116,17 @@ class DiffReloader(ActionGroup):
     async def _load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
         loaded = await self._loader.load_diff(quick=quick, current=current)
         # Moving a comment saves it, which a read-only window cannot do.
-        if self.window_state.fleet.is_host:
+        if self.machine_state.fleet.is_host:
             await move_comments_with_their_lines(self._comments, loaded, self._loader)
         return loaded
 
     async def _load_review(self) -> None:
         """Load the saved review comments and viewed-file marks, keeping any that the user added while they loaded."""
-        review = await self.window_state.client.run_command(LoadReview(self._folder))
+        review = await self.machine_state.client.run_command(LoadReview(self._folder))
         self._comments.merge_stored(review.comments)
         self._comments.viewed |= set(review.viewed)
         self._loader.seen = review.seen
-        self.window_state.show_error(f"Comments could not be read: {review.error}" if review.error else "")
+        self.machine_state.show_error(f"Comments could not be read: {review.error}" if review.error else "")
 
     @in_worker("findings")
     async def load_findings(self) -> None:
@@ -151,9 +151,9 @@ class DiffReloader(ActionGroup):
             try:
                 loaded = await self._load_diff(current=self.shown)
             except UnreadableError as error:  # keep what is shown
-                status = self.window_state.fleet.git.get(self._folder)
+                status = self.machine_state.fleet.git.get(self._folder)
                 self._failed_at_version = status.version if status else ""
-                self.window_state.show_error(f"The changes could not be read: {error.message}")
+                self.machine_state.show_error(f"The changes could not be read: {error.message}")
                 return
             if not self._folder:  # stopped meanwhile
                 return
@@ -176,7 +176,7 @@ class DiffReloader(ActionGroup):
                 self.show_diff(await self._load_diff(quick=True))
             except UnreadableError as error:
                 self._loader.range = previous
-                self.window_state.show_error(f"The changes could not be read: {error.message}")
+                self.machine_state.show_error(f"The changes could not be read: {error.message}")
 
     def show_diff(self, loaded: LoadedDiff, *, by_user: bool = True) -> None:
         self._commenting.close_editor("back")
@@ -186,7 +186,7 @@ class DiffReloader(ActionGroup):
         self._screen.refresh_on_clock_tick()
 
     def mark_shown_diff_seen(self, *, by_user: bool = True) -> None:
-        may_write = self.window_state.fleet.is_host
+        may_write = self.machine_state.fleet.is_host
         # The tab of uncommitted changes shows only a part of the work, so it does not count as seeing it.
         if by_user and may_write and self.shown.version.tree and self._loader.range is not DiffRange.UNCOMMITTED:
             self._comments.mark_diff_version_seen(self.shown.version)

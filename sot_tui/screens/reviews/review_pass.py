@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.reviews.read_ahead import TaskReading
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 class Verdict(Enum):
@@ -52,12 +52,12 @@ class ReviewPass:
 
     def __init__(
         self,
-        state: WindowState,
+        state: MachineState,
         list_keys: Callable[[], Iterable[str]],
         on_visit: Callable[[AgentListEntry], None],
         open_shell: Callable[[ReviewPass, AgentListEntry], object],
     ) -> None:
-        self._state = state.local_machine_state
+        self._state = state.dashboard.local
         self._list_keys = list_keys
         self.on_visit = on_visit
         self.open_shell = partial(open_shell, self)
@@ -76,7 +76,7 @@ class ReviewPass:
         task = line.task_status
         if task is None or not line.awaits_decision:
             return False
-        if line.mark.accepted and not find_git_status(self._state.machine_state_for_entry(line).fleet, line):
+        if line.mark.accepted and not find_git_status(self._state.dashboard.get_machine(line).fleet, line):
             return False  # its acceptance shows as soon as its folder has been read
         # A task that was skipped or sent back rejoins the round only once its status has changed.
         earlier = self._latest.get(line.identity)
@@ -97,7 +97,7 @@ class ReviewPass:
         return bool(self._latest.keys() - {current}) or self.find_next(current) is not None
 
     def _iter_waiting(self, current: str) -> Iterator[AgentListEntry]:
-        entries = self._state.all_agents.entries
+        entries = self._state.dashboard.all_agents.entries
         lines = (entries.get(key) for key in self._list_keys() if key != current)
         return (line for line in lines if line and self.is_waiting(line))
 
@@ -116,7 +116,7 @@ class ReviewPass:
     def holds_every_need(self) -> bool:
         """Return whether every agent that needs the user is a task of this round, to be decided or accepted already."""
         keys = set(self._list_keys())
-        needs = (line for line in self._state.all_agents.entries.values() if line.why)
+        needs = (line for line in self._state.dashboard.all_agents.entries.values() if line.why)
         return all(line.identity in keys and (line.awaits_decision or accepted.is_accepted(line)) for line in needs)
 
     # -- what is decided -----------------------------------------------------------------------------------------------
@@ -162,7 +162,7 @@ class ReviewPass:
             line.task_status is not None
             and line.task_status.phase in {Phase.WORKING, Phase.CHECKING}
             and line not in sent_back
-            for line in self._state.all_agents.entries.values()
+            for line in self._state.dashboard.all_agents.entries.values()
         )
         return [
             PagePart(Verdict.ACCEPTED.value, self._describe_accepted()),
@@ -175,7 +175,7 @@ class ReviewPass:
         ]
 
     def _describe_accepted(self) -> str:
-        to_merge = {line.identity for line in accepted.list_accepted(self._state)}
+        to_merge = {line.identity for line in accepted.list_accepted(self._state.dashboard)}
         unchanged = [line for line in self.list_decided(Verdict.ACCEPTED) if accepted.has_nothing_to_merge(line)]
         counts = [f"{pluralize(len(to_merge), 'task')} to merge"] if to_merge else []
         if unchanged:
@@ -189,7 +189,7 @@ class ReviewPass:
             steps.append(f"Press {onward} to read what is ready.")
         elif is_any_away:
             steps.append("What you sent back returns here, once it has finished and is checked.")
-        if accepted.list_accepted(self._state):
+        if accepted.list_accepted(self._state.dashboard):
             steps.append(f"Press {merge} to merge what you accepted.")
         return "\n".join(steps) or f"Press {back} to go back to the list."
 

@@ -13,10 +13,10 @@ from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
-async def request_or_cancel_review(screen: BaseScreen[None], machine: WindowState, line: AgentListEntry) -> None:
+async def request_or_cancel_review(screen: BaseScreen[None], machine: MachineState, line: AgentListEntry) -> None:
     """Offer to stop a pending review of an agent's work or, if there is none, ask which agent should review it."""
     folder = line.agent.work_folder
     review = machine.fleet.reviews.get(folder, NO_REVIEW)

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.reviews.review_pass import ReviewPass
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _PAGE_MARGIN_CELLS = 3
 _WIDE_SIDEBAR_CELLS = 32
@@ -74,8 +74,8 @@ class ChangesScreen(BaseScreen[None]):
     BLANK = True
     AUTO_FOCUS = "#diff"
 
-    def __init__(self, window_state: WindowState, entry: AgentListEntry, review_pass: ReviewPass) -> None:
-        super().__init__(window_state.machine_state_for_entry(entry))
+    def __init__(self, machine_state: MachineState, entry: AgentListEntry, review_pass: ReviewPass) -> None:
+        super().__init__(machine_state.dashboard.get_machine(entry))
         self._round = review_pass
         self.files = ChangedFileList()
         self.diff = DiffView(self._load_file_lines, self._wrap_comment)
@@ -108,7 +108,7 @@ class ChangesScreen(BaseScreen[None]):
         reading = self._round.read_ahead
         self._round.read_ahead = None
         if reading is None or reading.key != entry.identity:
-            reading = TaskReading(self.window_state, entry, self._page_width)
+            reading = TaskReading(self.machine_state, entry, self._page_width)
         return OpenTask(self._surface, entry, self._round, reading)
 
     # The widgets are reused for every task. They are given these methods, which forward to the task that is open now.
@@ -126,7 +126,7 @@ class ChangesScreen(BaseScreen[None]):
         self.open_task.folding.go_to_row(file, row)
 
     def _list_comment_destinations(self) -> list[Destination]:
-        return [Destination(self.window_state.client, PromptTarget(folder=self.open_task.folder))]
+        return [Destination(self.machine_state.client, PromptTarget(folder=self.open_task.folder))]
 
     async def on_compose(self) -> None:
         """Before building the widgets, wait briefly for the diff request to be sent, so that git runs in parallel."""
@@ -134,7 +134,7 @@ class ChangesScreen(BaseScreen[None]):
             await asyncio.wait_for(self.open_task.diffs.requested.wait(), _REQUEST_WAIT_SECS)
 
     def compose(self) -> ComposeResult:
-        yield StuckLockBanner(self.window_state)
+        yield StuckLockBanner(self.machine_state)
         yield show.SanitizedTextWidget(id="changes-title")
         above = (
             show.ClickableButtonLine(id="changes-views"),
@@ -147,7 +147,7 @@ class ChangesScreen(BaseScreen[None]):
             show.NonPaintingContainer(*above, code, self.search),
             id="changes",
         )
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.CHANGES)
 
     # -- loading -------------------------------------------------------------------------------------------------------
@@ -181,7 +181,7 @@ class ChangesScreen(BaseScreen[None]):
         task.diffs.action_reload()
         following = self._round.find_next(task.key)
         if following and self.is_open:
-            reading = TaskReading(self.window_state.machine_state_for_entry(following), following, self._page_width)
+            reading = TaskReading(self.dashboard.get_machine(following), following, self._page_width)
             self._round.read_ahead = reading
             self.start_worker(reading.read_diff)
 
@@ -195,12 +195,12 @@ class ChangesScreen(BaseScreen[None]):
 
     @work(group="page", exclusive=True, exit_on_error=False)
     async def _read_page(self, entry: AgentListEntry) -> None:
-        await self.open_task.reading.page.read(self.window_state, entry, self._page_width)
+        await self.open_task.reading.page.read(self.machine_state, entry, self._page_width)
         self.refresh_on_clock_tick()
 
     @work(group="failure", exclusive=True, exit_on_error=False)
     async def _read_failure(self, entry: AgentListEntry) -> None:
-        await self.open_task.reading.failure.read(self.window_state, entry)
+        await self.open_task.reading.failure.read(self.machine_state, entry)
         self.refresh_on_clock_tick()
 
     def postpone_fleet_update(self, retry: Callable[[], None]) -> bool:
@@ -224,7 +224,7 @@ class ChangesScreen(BaseScreen[None]):
     def refresh_from_agent_snapshot(self) -> None:
         """Update the delivery status of sent comments, and reload if the agent has made new changes."""
         task = self.open_task
-        fleet = self.window_state.fleet
+        fleet = self.machine_state.fleet
         entry = task.line
         if not self.is_open:
             return
@@ -317,11 +317,11 @@ class ChangesScreen(BaseScreen[None]):
         elif entry and task.has_page:
             page = task.reading.page
             failure = task.reading.failure
-            if page.start_reading(self.window_state, entry):
+            if page.start_reading(self.machine_state, entry):
                 self._read_page(entry)
             if failure.start_reading(entry):
                 self._read_failure(entry)
-            parts = (*page.list_parts(self.window_state, entry), failure.describe(entry))
+            parts = (*page.list_parts(self.machine_state, entry), failure.describe(entry))
             rows = lay_out_page(parts, self._page_width)
         else:
             return
@@ -331,7 +331,7 @@ class ChangesScreen(BaseScreen[None]):
     def _show_headers(self, entry: AgentListEntry | None) -> None:
         task = self.open_task
         shown = task.diffs.shown
-        now = self.window_state.now()
+        now = self.machine_state.now()
         width = self.app.size.width
         sidebar = self._sidebar_width
         self._show_title(entry, width - _PADDING_CELLS)
@@ -360,12 +360,12 @@ class ChangesScreen(BaseScreen[None]):
             self.set_widget_line("changes-title", "That was the last task" if is_over else "More is ready", "b")
         elif entry:
             progress = self._round.describe_progress(entry)
-            self.set_widget_text("changes-title", header.format_title(self.window_state, entry, progress, width))
+            self.set_widget_text("changes-title", header.format_title(self.machine_state, entry, progress, width))
 
     def _list_notes(self, entry: AgentListEntry | None, *, is_partial: bool) -> list[str]:
         task = self.open_task
         shown = task.diffs.shown
-        notes = header.list_notices_above_diff(shown, task.loader.range, task.loader.seen.at, self.window_state.now())
+        notes = header.list_notices_above_diff(shown, task.loader.range, task.loader.seen.at, self.machine_state.now())
         has_check = bool(entry and entry.check)
         has_no_changes = bool(shown.version.tree) and not shown.diff.files and not is_partial
         if has_check and has_no_changes:
@@ -449,7 +449,7 @@ class ChangesScreen(BaseScreen[None]):
         self._record_visit()
         unsent = self._describe_unsent_comments()
         if unsent:
-            self.window_state.show_success(f"{unsent}. Press {key_label_for('changes')} to go on")
+            self.machine_state.show_success(f"{unsent}. Press {key_label_for('changes')} to go on")
         self.dismiss()
 
     def _describe_unsent_comments(self) -> str:
@@ -471,15 +471,15 @@ class ChangesScreen(BaseScreen[None]):
         """Open another task or, for None, sum up the round."""
         self._record_visit()
         unsent = "" if self.open_task.is_closed else self._describe_unsent_comments()
-        self.window_state.show_success(unsent)
+        self.machine_state.show_success(unsent)
         if entry is None:
             self._show_summary()
-        elif self.window_state.machine_state_for_entry(entry) is self.window_state:
+        elif self.dashboard.get_machine(entry) is self.machine_state:
             self._page_due_at = monotonic() + _FIRST_PAINT_WAIT_SECS
             self._switch_to_task(entry)
         else:
             # The bars at the top and the bottom are bound to one machine, so another machine needs a new screen.
-            self.app.switch_screen(ChangesScreen(self.window_state, entry, self._round))
+            self.app.switch_screen(ChangesScreen(self.machine_state, entry, self._round))
 
     def _show_summary(self) -> None:
         self.open_task.is_closed = True
@@ -533,15 +533,15 @@ class ChangesScreen(BaseScreen[None]):
 
         For the accepted tasks this screen is closed first, because their progress is shown in the agent list.
         """
-        if accepted.list_accepted(self.window_state):
+        if accepted.list_accepted(self.machine_state.dashboard):
             self._record_visit()
             self.dismiss()
-            entries = accepted.list_marked_or_accepted(self.window_state)
-            open_merge_dialog(self.app, self.window_state.local_machine_state, entries)
+            entries = accepted.list_marked_or_accepted(self.machine_state)
+            open_merge_dialog(self.app, self.dashboard.local, entries)
             return
         line = self._round.find_task_to_take_out() or self.open_task.line
         if line:
-            open_merge_dialog(self.app, self.window_state, [line])
+            open_merge_dialog(self.app, self.machine_state, [line])
 
     def get_action_owner(self, name: str) -> object:
         task = self.open_task
@@ -574,7 +574,7 @@ class ChangesScreen(BaseScreen[None]):
     @work(group="outside", exit_on_error=False)
     async def action_open_editor(self) -> None:
         task = self.open_task
-        await editor_command.open_line_at_cursor(self.window_state, self.diff, task.diffs.shown, task.loader.range)
+        await editor_command.open_line_at_cursor(self.machine_state, self.diff, task.diffs.shown, task.loader.range)
         task.diffs.action_reload(by_user=False)
 
     def action_shell(self) -> None:
@@ -585,7 +585,7 @@ class ChangesScreen(BaseScreen[None]):
     def action_review(self) -> None:
         entry = self.open_task.line
         if entry:
-            self.start_worker(lambda: request_or_cancel_review(self, self.window_state, entry))
+            self.start_worker(lambda: request_or_cancel_review(self, self.machine_state, entry))
 
     # -- comments ------------------------------------------------------------------------------------------------------
 
@@ -619,7 +619,7 @@ class ChangesScreen(BaseScreen[None]):
             else:
                 self.search.go_to_next_match(1 if name == "next_match" else -1)
         elif name == "open_editor":
-            self.start_worker(partial(task.editor.edit_in_editor, self.window_state))
+            self.start_worker(partial(task.editor.edit_in_editor, self.machine_state))
         elif not task.editor.field.start_own_action(name):
             task.commenting.close_editor(name)
 
@@ -630,7 +630,7 @@ class ChangesScreen(BaseScreen[None]):
         entry = task.line
         if entry:
             task.diffs.mark_shown_diff_seen()
-            accepted.unmark(self.window_state, entry)
+            accepted.unmark(self.machine_state, entry)
             task.comments.send_task = asyncio.create_task(task.comments.send(entry))
             if task.has_page:
                 task.decisions.go_on_after(entry, task.comments.send_task)

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.terminals.question_placement import PlacedQuestion
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _MIN_WIDTH = 20
 """Text is laid out for at least this many cells, even if the pane is narrower or has no size yet."""
@@ -66,9 +66,9 @@ class AgentPane(Horizontal):
     class Changed(Message):
         """Posted when the question changes, or the terminal connects or disconnects."""
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, machine_state: MachineState) -> None:
         super().__init__(id="pane")
-        self._window_state = window_state
+        self._machine_state = machine_state
         """The state of the shown agent's machine."""
         self._entry: AgentListEntry | None = None
         """The shown agent's entry in the list."""
@@ -77,7 +77,7 @@ class AgentPane(Horizontal):
         self.is_entered = False
         """Whether the user has moved the focus into the pane, to type or to read."""
 
-        self.view = TerminalView(window_state.client, id="terminal")
+        self.view = TerminalView(machine_state.client, id="terminal")
         """The agent's terminal."""
         self.view.can_focus = False
         self.conversation = ConversationView(id="conversation")
@@ -100,7 +100,7 @@ class AgentPane(Horizontal):
         """The text that stands in for a missing terminal."""
         self._bottom_panel = show.SanitizedTextWidget(id="panel")
         """The agent's changed files and recent messages."""
-        self._recent_messages = RecentMessages(self, window_state, on_loaded=self._redraw_pane)
+        self._recent_messages = RecentMessages(self, machine_state, on_loaded=self._redraw_pane)
         self._search_line = PaneSearchLine(
             self.view,
             self.conversation,
@@ -141,8 +141,8 @@ class AgentPane(Horizontal):
         self._entry = entry
         self._default_placeholder = placeholder
         self._is_watched = watched
-        machine = self._window_state.machine_state_for_entry(entry)
-        self._window_state = machine
+        machine = self._machine_state.dashboard.get_machine(entry)
+        self._machine_state = machine
         if not self._is_showing_agent(self._agent_with_dismissed_result):
             self._agent_with_dismissed_result = ""
         self.shows_result = self.would_show_result(entry)
@@ -158,7 +158,7 @@ class AgentPane(Horizontal):
         return self._entry is not None and self._entry.identity == identity
 
     def _show_error_for_shown_machine(self, message: str) -> None:
-        self._window_state.show_error(message)
+        self._machine_state.show_error(message)
 
     # -- choosing the view ---------------------------------------------------------------------------------------------
 
@@ -168,7 +168,7 @@ class AgentPane(Horizontal):
             return False
         if self.is_entered or self._prefers_conversation:
             return False
-        if self._window_state.machine_state_for_entry(entry).outage:
+        if self._machine_state.dashboard.get_machine(entry).outage:
             return False
         if entry.identity == self._agent_with_dismissed_result:
             return False
@@ -220,8 +220,8 @@ class AgentPane(Horizontal):
         """Decide between the terminal and the conversation. An agent that has only a conversation shows that."""
         entry = self._entry
         terminal = self.view
-        may_read_transcript = not self._window_state.outage and not self.shows_result
-        transcript = transcript_for_agent(self._window_state, entry) if may_read_transcript else None
+        may_read_transcript = not self._machine_state.outage and not self.shows_result
+        transcript = transcript_for_agent(self._machine_state.dashboard, entry) if may_read_transcript else None
         if terminal.is_typing or not self._is_showing_agent(self._agent_scrolled_into_conversation):
             self._agent_scrolled_into_conversation = ""
 
@@ -239,7 +239,7 @@ class AgentPane(Horizontal):
         self._redraw_pane()
 
     def _is_blocked_without_request(self, entry: AgentListEntry) -> bool:
-        return entry.state is State.BLOCKED and not entry.agent.answerable_requests(self._window_state.now())
+        return entry.state is State.BLOCKED and not entry.agent.answerable_requests(self._machine_state.now())
 
     def _should_conversation_replace_terminal(self, entry: AgentListEntry, *, has_dialog: bool) -> bool:
         """Decide for an agent that has both. `has_dialog` says that it waits at a dialog that only keys can answer."""
@@ -263,8 +263,8 @@ class AgentPane(Horizontal):
         """Update the question, the result and the labels. Post `Changed` if the question or the view has changed."""
         if not self.is_attached or not self.view.is_attached:
             return
-        fleet = self._window_state.fleet
-        now = self._window_state.now()
+        fleet = self._machine_state.fleet
+        now = self._machine_state.now()
         width = max(_MIN_WIDTH, self._header.size.width)
         placed = self._place_question(width)
         self._draw_placeholder(fleet, now, width, placed.shown)
@@ -277,7 +277,7 @@ class AgentPane(Horizontal):
 
     def _place_question(self, width: int) -> PlacedQuestion:
         state = PaneState(
-            machine=self._window_state,
+            machine=self._machine_state,
             entry=self._entry,
             width=width,
             shows_conversation=self.shows_conversation,
@@ -297,9 +297,9 @@ class AgentPane(Horizontal):
         terminal = self.view
         has_terminal = terminal.current_snapshot is not None or terminal.is_opening or terminal.is_live
         has_view = self.shows_result or self.shows_conversation or has_terminal
-        outage = self._window_state.outage
+        outage = self._machine_state.outage
         if entry and outage:
-            reason = outage.format_headline_and_reason(self._window_state.local_machine_time())
+            reason = outage.format_headline_and_reason(self._machine_state.dashboard.now())
             text = wording.format_last_known_agent_state(fleet, entry, now, reason)
         elif entry and not has_view and not shown.is_reported:
             reason = terminal.not_live.message if terminal.not_live else ""
@@ -323,7 +323,7 @@ class AgentPane(Horizontal):
             rows = self.size.height - _HEADER_ROWS
             if self.has_class("beside"):
                 rows -= _PADDING
-            self.result.show_result(self._window_state, self._entry, width - _RESULT_MARGIN_CELLS, rows)
+            self.result.show_result(self._machine_state, self._entry, width - _RESULT_MARGIN_CELLS, rows)
 
     def _draw_header(self, fleet: Fleet, now: float, width: int, shown: ShownQuestionState) -> None:
         entry = self._entry
@@ -369,7 +369,7 @@ class AgentPane(Horizontal):
 
     def _format_recent_messages(self, entry: AgentListEntry, width: int) -> Content:
         messages = self._recent_messages.list_messages(entry)
-        return wording.format_recent_messages(messages, self._window_state.now(), width)
+        return wording.format_recent_messages(messages, self._machine_state.now(), width)
 
     def _draw_divider(self, thick_rows: range) -> None:
         """Draw the line at the pane's left edge. `thick_rows` are rows of the window."""

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.conversation.view import ConversationView
     from sot_tui.screens.terminals.question import DetectedTerminalDialog
     from sot_tui.screens.terminals.view import TerminalView
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
     from sot_tui.wake.terminal import ScreenSnapshot
 
 _GAP_ROWS = 1
@@ -65,7 +65,7 @@ class PlacedQuestion(NamedTuple):
 class PaneState(NamedTuple):
     """What the pane shows during one redraw."""
 
-    machine: WindowState
+    machine: MachineState
     entry: AgentListEntry | None
     width: int
     shows_conversation: bool
@@ -230,7 +230,7 @@ class QuestionPlacer:
     ) -> PlacedQuestion:
         question_view = self._question_view
         max_rows = self._count_content_rows() - gap
-        ticked_keys = state.machine.ticks.list_ticked_option_keys(question)
+        ticked_keys = state.machine.dashboard.ticks.list_ticked_option_keys(question)
         question_view.show_question(question, state.width, max_rows, ticked_keys, other_request_count, gap=gap)
         is_on_screen = self._is_question_view_on_screen()
         if is_on_screen and state.is_watched and self._pane.screen.is_active:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 RECENT_MESSAGES = 4
 
@@ -22,9 +22,9 @@ RECENT_MESSAGES = 4
 class RecentMessages:
     """Loads one agent's messages at a time, in a worker of `pane`, and then calls `on_loaded`."""
 
-    def __init__(self, pane: Widget, window_state: WindowState, on_loaded: Callable[[], None]) -> None:
+    def __init__(self, pane: Widget, machine_state: MachineState, on_loaded: Callable[[], None]) -> None:
         self._pane = pane
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._on_loaded = on_loaded
         self._messages: tuple[InboxMessage, ...] = ()
         self._owner = ""
@@ -47,7 +47,7 @@ class RecentMessages:
             self._pane.run_worker(load, group="letters", exclusive=True, exit_on_error=False)  # type: ignore[arg-type]
 
     async def _load(self, entry: AgentListEntry) -> None:
-        client = self._window_state.machine_state_for_entry(entry).client
+        client = self._machine_state.dashboard.get_machine(entry).client
         try:
             page = await client.run_command(ReadInbox(entry.agent.address, newest=RECENT_MESSAGES))
         except RefusedError:  # the engine is being replaced, so the next redraw asks again

@@ -23,7 +23,7 @@ from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine,
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 POLL_SECS = 2.0
 """The delay between a response and the next request."""
@@ -35,17 +35,17 @@ class RemoteTerminalScreen(BaseScreen[None]):
     KEY_CONTEXT = KeyContext.REMOTE_TERMINAL
     AUTO_FOCUS = "#far-text"
 
-    def __init__(self, window_state: WindowState, handle: str) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, handle: str) -> None:
+        super().__init__(machine_state)
         self.handle = handle
         self._last_result: RemoteAgentScreen | None = None
         self._fetched_at = 0.0
 
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="far-head")
-        yield StuckLockBanner(self.window_state)
+        yield StuckLockBanner(self.machine_state)
         yield TextViewer(id="far-text")
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.REMOTE_TERMINAL)
 
     def on_mount(self) -> None:
@@ -54,9 +54,9 @@ class RemoteTerminalScreen(BaseScreen[None]):
 
     @work(group="far", exclusive=True, exit_on_error=False)
     async def _poll_remote_screen(self) -> None:
-        viewed = self.window_state.fleet.is_host
+        viewed = self.machine_state.fleet.is_host
         while True:
-            result = await self.window_state.client.run_command(ReadRemoteScreen(self.handle, viewed))
+            result = await self.machine_state.client.run_command(ReadRemoteScreen(self.handle, viewed))
             if not self.is_open:
                 return
             viewed = viewed and bool(result.error)  # report the user's viewing only once
@@ -64,7 +64,7 @@ class RemoteTerminalScreen(BaseScreen[None]):
                 # Keep the last screen, labelled as old.
                 result = RemoteAgentScreen(self._last_result.lines, result.error)
             else:
-                self._fetched_at = self.window_state.now()
+                self._fetched_at = self.machine_state.now()
             self._last_result = result
             self.get_cached_child("far-text", TextViewer).show_text("\n".join(result.lines), note=result.error)
             self.refresh_on_clock_tick()
@@ -76,14 +76,14 @@ class RemoteTerminalScreen(BaseScreen[None]):
             self._show_header()
 
     def _show_header(self) -> None:
-        agent = self.window_state.fleet.registry_entries.get(self.handle)
+        agent = self.machine_state.fleet.registry_entries.get(self.handle)
         result = self._last_result
         host = agent.host if agent is not None else ""
         if result is None:
             status = "loading …"
         elif result.error:
             status = (
-                f"as of {format_age(self.window_state.now() - self._fetched_at)} ago"
+                f"as of {format_age(self.machine_state.now() - self._fetched_at)} ago"
                 if result.lines
                 else "nothing to show"
             )
@@ -95,4 +95,4 @@ class RemoteTerminalScreen(BaseScreen[None]):
         self.set_widget_text("far-head", title)
 
     def action_messages(self) -> None:
-        self.app.push_screen(InboxScreen(self.window_state, self.handle))
+        self.app.push_screen(InboxScreen(self.machine_state, self.handle))

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from textual.events import Click
 
     from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 MAX_TILES = 9
 MIN_TILES = 2
@@ -49,7 +49,7 @@ _ACTIVE = (AgentListSection.NEEDS, AgentListSection.WORKING)
 _HEADING_CELLS = 40
 
 
-def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
+def _can_show_agent_as_tile(machine: MachineState, line: AgentListEntry) -> bool:
     """Return whether an agent can get a tile in the grid.
 
     Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
@@ -58,11 +58,11 @@ def _can_show_agent_as_tile(machine: WindowState, line: AgentListEntry) -> bool:
         return False
     if line.agent.row:
         return not (line.agent.end_reason or line.agent.is_resting)
-    return line.state is not State.ENDED and bool(transcript_for_agent(machine, line))
+    return line.state is not State.ENDED and bool(transcript_for_agent(machine.dashboard, line))
 
 
 def choose_agents_for_tiles(
-    window_state: WindowState, previous: Sequence[str], capacity: int, selected: str
+    dashboard: DashboardState, previous: Sequence[str], capacity: int, selected: str
 ) -> list[str]:
     """Return the ids of the agents to show in the terminal grid, one for each tile, in order.
 
@@ -70,11 +70,11 @@ def choose_agents_for_tiles(
     """
     lines = (
         line
-        for line in window_state.all_agents.entries.values()
-        if _can_show_agent_as_tile(window_state.machine_state_for_entry(line), line)
+        for line in dashboard.all_agents.entries.values()
+        if _can_show_agent_as_tile(dashboard.get_machine(line), line)
     )
     sections = {line.identity: line.sort_key.section for line in lines}
-    wanted = [key for key in sections if key in window_state.marked]
+    wanted = [key for key in sections if key in dashboard.marked]
     if len(wanted) < MIN_TILES:
         # The tile under the cursor comes first, then the list's sections in order. Within a section, the agents that
         # have a tile already come first.
@@ -122,11 +122,11 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     TerminalGridScreen #none { padding: 1 2; }
     """
 
-    def __init__(self, window_state: WindowState, selected: str, previous: Sequence[str]) -> None:
-        super().__init__(window_state)
+    def __init__(self, machine_state: MachineState, selected: str, previous: Sequence[str]) -> None:
+        super().__init__(machine_state)
         self.selected = selected
         self.shown = list(previous)
-        self._views = [_TerminalTile(window_state.client) for _ in range(MAX_TILES)]
+        self._views = [_TerminalTile(machine_state.client) for _ in range(MAX_TILES)]
         self._conversations = [_ConversationTile() for _ in range(MAX_TILES)]
         self._questions = [show.SanitizedTextWidget(classes="question") for _ in range(MAX_TILES)]
         parts = zip(self._views, self._conversations, self._questions, strict=True)
@@ -135,7 +135,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         self._grid_columns = 1
 
     def compose(self) -> ComposeResult:
-        yield StuckLockBanner(self.window_state)
+        yield StuckLockBanner(self.machine_state)
         yield show.SanitizedTextWidget(
             Content(
                 f"No terminals are running here. Press {key_label_for('back', KeyContext.WALL)}, then "
@@ -144,14 +144,16 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
             id="none",
         )
         yield show.NonPaintingContainer(*self._tiles, id="tiles")
-        yield StatusMessageLine(self.window_state)
+        yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.WALL)
 
     def refresh_on_clock_tick(self) -> None:
         """Choose which agents the grid shows, and update the tile of each."""
         width, height = self.app.size
         across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
-        shown = choose_agents_for_tiles(self.window_state, self.shown, max(MIN_TILES, across * down), self.selected)
+        shown = choose_agents_for_tiles(
+            self.machine_state.dashboard, self.shown, max(MIN_TILES, across * down), self.selected
+        )
         self.shown = shown
         if self.selected not in shown:
             self.selected = shown[0] if shown else ""
@@ -163,16 +165,18 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         for at, (tile, view, conversation) in enumerate(
             zip(self._tiles, self._views, self._conversations, strict=True)
         ):
-            line = self.window_state.find_agent_list_entry(shown[at]) if at < len(shown) else None
+            line = self.machine_state.find_agent_list_entry(shown[at]) if at < len(shown) else None
             tile.display = line is not None
-            machine = self.window_state.machine_state_for_entry(line)
+            machine = self.dashboard.get_machine(line)
             fleet = machine.fleet
             row = line.agent.row if line else None
             view.display = row is not None
             conversation.display = row is None
             view.switch_to_agent_terminal(row, machine.client)
             is_growing = line is not None and line.state is State.WORKING
-            conversation.show_transcript(None if row else transcript_for_agent(machine, line), is_growing=is_growing)
+            conversation.show_transcript(
+                None if row else transcript_for_agent(machine.dashboard, line), is_growing=is_growing
+            )
             if line is not None:
                 tile_rows = (height - 3) // math.ceil(len(shown) / self._grid_columns) - 2
                 question = self._render_question_preview_for_tile(line, width // self._grid_columns - 2, tile_rows)
@@ -198,7 +202,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         The tile's own content is not enough: a terminal may show only the answer options, and a conversation may not
         show the question at all.
         """
-        machine = self.window_state.machine_state_for_entry(line)
+        machine = self.dashboard.get_machine(line)
         fleet = machine.fleet
         now = machine.now()
         if line.state is not State.BLOCKED:
@@ -214,13 +218,13 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
     def on_mount(self) -> None:
         """Show the tiles, and report any marked agents that did not get one."""
         self.refresh_on_clock_tick()
-        names = self.window_state.format_agent_names(self.window_state.marked.difference(self.shown))
+        names = self.machine_state.format_agent_names(self.dashboard.marked.difference(self.shown))
         if names:
-            self.call_later(self.window_state.show_success, f"No room or no terminal here for {names}")
+            self.call_later(self.machine_state.show_success, f"No room or no terminal here for {names}")
 
     def explain_why_action_unavailable(self, name: str) -> str:
         if name == "next_waiting":
-            return "" if self.window_state.all_agents.needs else format_no_waiting_agents_text(self.window_state)
+            return "" if self.dashboard.all_agents.needs else format_no_waiting_agents_text(self.machine_state)
         return (
             super().explain_why_action_unavailable(name)
             if self.shown or name in {"back", "clear_lock"}
@@ -229,7 +233,7 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         """Return a key hint's label. Enter is labelled "read" if the selected tile shows a conversation."""
-        line = self.window_state.find_agent_list_entry(self.selected)
+        line = self.machine_state.find_agent_list_entry(self.selected)
         return "read" if action.name == "open" and line and not line.agent.row else action.label
 
     def on_click(self, event: Click) -> None:

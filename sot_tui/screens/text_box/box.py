@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.screens.text_box.attaching import Destination
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 _ROWS = 6
 _MAX_CELLS = 72
@@ -231,9 +231,9 @@ class TextBox(SanitizedTextArea):
         (row, column), end = sorted(self.selection)
         self.replace(text, (row, column - replacing), end, maintain_selection_offset=False)
 
-    async def edit_in_editor(self, window_state: WindowState) -> str:
+    async def edit_in_editor(self, machine_state: MachineState) -> str:
         """Continue in the user's editor. Return an error message, or ""."""
-        text, error = await editor.edit_text(self.app, window_state, self.text)
+        text, error = await editor.edit_text(self.app, machine_state, self.text)
         self.set_text(text)
         return error
 

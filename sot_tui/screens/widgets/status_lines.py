@@ -9,11 +9,12 @@ from textual.screen import Screen
 
 from sot_tui.keys.everyday import KEY_LINE_ORDER
 from sot_tui.screens import actions, show
+from sot_tui.screens.widgets.status_message import choose_status_message
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import MachineState
 
 
 LOCK_CLEARED_NOTICE_SECS = 10.0
@@ -28,15 +29,16 @@ class StatusMessageLine(show.SanitizedTextWidget):
     StatusMessageLine.bad { color: $error; text-style: bold; }
     """
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, machine_state: MachineState) -> None:
         super().__init__(id="message")
-        self._window_state = window_state
+        self._machine_state = machine_state
 
     def on_mount(self) -> None:
         self.update_text()
 
     def update_text(self) -> None:
-        status = self._window_state.current_status_message(
+        status = choose_status_message(
+            self._machine_state,
             in_list=getattr(self.screen, "active_context", None) is actions.KeyContext.AGENTS,
             ignored=getattr(self.screen, "earlier_outcome", None),
         )
@@ -57,19 +59,19 @@ class StuckLockBanner(show.SanitizedTextWidget):
 
     DEFAULT_CSS = "StuckLockBanner { text-wrap: nowrap; text-overflow: ellipsis; }"
 
-    def __init__(self, window_state: WindowState) -> None:
+    def __init__(self, machine_state: MachineState) -> None:
         super().__init__(id="lock-banner", classes="banner")
-        self._window_state = window_state
+        self._machine_state = machine_state
 
     def on_mount(self) -> None:
         self.update_text()
 
     def update_text(self) -> None:
         """Show the banner if the lock is stuck or was just cleared; otherwise hide it."""
-        lock = self._window_state.fleet.lock
-        cleared = self._window_state.fleet.last_lock_removal
+        lock = self._machine_state.fleet.lock
+        cleared = self._machine_state.fleet.last_lock_removal
         self.display = lock.is_stuck or (
-            cleared is not None and 0 <= self._window_state.now() - cleared.at < LOCK_CLEARED_NOTICE_SECS
+            cleared is not None and 0 <= self._machine_state.now() - cleared.at < LOCK_CLEARED_NOTICE_SECS
         )
         if lock.is_stuck:
             long, short = self._format_stuck_lock()
@@ -91,7 +93,7 @@ class StuckLockBanner(show.SanitizedTextWidget):
 
         If even the short text is too wide, the machine name in it is truncated, so that the key hint stays visible.
         """
-        fleet = self._window_state.fleet
+        fleet = self._machine_state.fleet
         lock = fleet.lock
         host = show.sanitize(fleet.lock.holder.partition(" pid ")[0])
         key = show.fill_markup_template(

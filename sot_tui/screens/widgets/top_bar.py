@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sot_tui.screens.mail.drafts import Draft
-    from sot_tui.screens.window_state import WindowState
+    from sot_tui.screens.window_state import DashboardState, MachineState
 
 _PART_MARGIN = 3
 """The cells that each part takes besides its text: a space on each side, and the gap to the next."""
@@ -85,12 +85,12 @@ def _count_working(agents: overview.AgentListSnapshot) -> int:
     return sum(entry.sort_key.section is AgentListSection.WORKING for entry in agents.entries.values())
 
 
-def _name_project_and_branch(window_state: WindowState) -> str:
+def _name_project_and_branch(dashboard: DashboardState) -> str:
     """Return a text such as "shop · main". It is empty for several projects."""
-    lines = _list_lines_of_only_project(window_state.all_agents)
+    lines = _list_lines_of_only_project(dashboard.all_agents)
     if not lines:
         return ""
-    fleet = window_state.machine_state_for_entry(lines[0]).fleet
+    fleet = dashboard.get_machine(lines[0]).fleet
     branches = set()
     for line in lines:
         git = find_git_status(fleet, line)
@@ -114,12 +114,12 @@ class TopBar(show.ClickableButtonLine):
 
     def __init__(
         self,
-        window_state: WindowState,
+        machine_state: MachineState,
         has_list: Callable[[], bool],
         leads_to_every_need: Callable[[], bool] = lambda: False,
     ) -> None:
         super().__init__(id="top")
-        self._window_state = window_state
+        self._machine_state = machine_state
         self._has_list = has_list
         self._leads_to_every_need = leads_to_every_need
 
@@ -134,58 +134,59 @@ class TopBar(show.ClickableButtonLine):
         Counts and problems are always included. The project's name, the number of working agents and the plan usage
         appear only if there is room left.
         """
-        window_state = self._window_state.local_machine_state
-        fleet = window_state.fleet
-        parts = self._list_counts_and_problems(window_state, fleet)
+        machine_state = self._machine_state.dashboard.local
+        fleet = machine_state.fleet
+        parts = self._list_counts_and_problems(machine_state, fleet)
         free_width = self.size.width - sum(show.cell_width(text) + _PART_MARGIN for text, _, _ in parts) - 2
-        project = _name_project_and_branch(window_state)
+        project = _name_project_and_branch(machine_state.dashboard)
         if project and show.cell_width(project) + _PART_MARGIN <= free_width * 2 // 3:
             parts.insert(0, (project, "$second", ""))
             free_width -= show.cell_width(project) + _PART_MARGIN
-        working = _count_working(window_state.all_agents)
+        working = _count_working(machine_state.dashboard.all_agents)
         working_text = f"{working} working"
         if working and len(working_text) + _PART_MARGIN <= free_width // 2:
             parts.append((working_text, "$second", "app.show('working')"))
             free_width -= len(working_text) + _PART_MARGIN
         # Take the first wording of the usage that fits, and align it to the right.
-        choices, is_high = usage.format_top_bar_usage(fleet, window_state.now())
+        choices, is_high = usage.format_top_bar_usage(fleet, machine_state.now())
         usage_text = next((text for text in map(show.sanitize, choices) if show.cell_width(text) <= free_width), "")
         if usage_text:
             padding = " " * (free_width - show.cell_width(usage_text))
             parts.append((padding + usage_text, "b" if is_high else "$faint", ""))
         self.set_buttons([(Content.styled(f" {text} ", style), action) for text, style, action in parts], gap=1)
 
-    def _list_counts_and_problems(self, window_state: WindowState, fleet: Fleet) -> list[tuple[str, str, str]]:
+    def _list_counts_and_problems(self, machine_state: MachineState, fleet: Fleet) -> list[tuple[str, str, str]]:
         """Return the parts that the bar shows at any width."""
-        needs = window_state.all_agents.needs
-        unsent = window_state.drafts.list_unsent()
-        mail = sum(machine.unopened_message_count for machine in window_state.machines.values())
-        counts = _format_counts(window_state.all_agents, self.app.size.width // 2)
-        parts = [*counts] or [(outage.format_no_waiting_agents_text(window_state), "$faint", "app.show('needs')")]
+        dashboard = machine_state.dashboard
+        needs = dashboard.all_agents.needs
+        unsent = dashboard.drafts.list_unsent()
+        mail = sum(machine.unopened_message_count for machine in dashboard.machines.values())
+        counts = _format_counts(dashboard.all_agents, self.app.size.width // 2)
+        parts = [*counts] or [(outage.format_no_waiting_agents_text(machine_state), "$faint", "app.show('needs')")]
         # The bar must not say that nobody waits while agents are still being read, or cannot be read.
-        is_reading_machines = window_state.is_loading_machines and not counts
+        is_reading_machines = dashboard.is_loading_machines and not counts
         if fleet.registry.status is RegistryReadStatus.NOT_YET or is_reading_machines:
-            parts = [] if window_state.outage else [("Loading …", "$faint", "")]
+            parts = [] if machine_state.outage else [("Loading …", "$faint", "")]
         elif fleet.registry.status is RegistryReadStatus.UNREADABLE:
             parts = [*counts, ("Address book unreadable", "b $error", "")]
-        problems = outage.describe_machines_with_stale_data(window_state)
+        problems = outage.describe_machines_with_stale_data(machine_state.dashboard)
         if problems:
             text = ", ".join(problems)
             if len(problems) > 1 and show.cell_width(text) > self.size.width // 2:
                 text = f"{problems[0]}, and {len(problems) - 1} more"
             parts.append((show.sanitize(text), "b $error", "app.show('machines')"))
-        if needs and window_state.keys.next_need_key and not (self._has_list() or self._leads_to_every_need()):
+        if needs and dashboard.keys.next_need_key and not (self._has_list() or self._leads_to_every_need()):
             label = "go" if self.size.width < _NARROW_BELOW else "next agent"
-            key = reserved_keys.format_key(window_state.keys.next_waiting_agent_keys[0])
+            key = reserved_keys.format_key(dashboard.keys.next_waiting_agent_keys[0])
             parts.append((f"{key} {label}", "$state-blocked", "app.next_waiting"))
         if mail:
             parts.append((pluralize(mail, "message"), "b", "app.show('messages')"))
         if unsent:
             parts.append(self._format_unsent(unsent))
-        if window_state.machines_not_shown:
-            text = f"agents on {', '.join(window_state.machines_not_shown)} not shown ({key_label_for('machines')})"
+        if dashboard.machines_not_shown:
+            text = f"agents on {', '.join(dashboard.machines_not_shown)} not shown ({key_label_for('machines')})"
             parts.append((show.sanitize(text), "$second", "app.show('machines')"))
-        if not fleet.is_host and not window_state.outage:
+        if not fleet.is_host and not machine_state.outage:
             parts.append(("Read-only", "$second", ""))
         return parts
 

@@ -43,7 +43,7 @@ async def test_repeated_number_key_answers_only_after_the_whole_dialog_was_visib
     async with open_fleet(size, fleet_with_rows(), prepare_client=asking(dialog)) as pilot:
         await select(pilot, "MyRepo-box")
         seen = ""
-        client = pilot.app.window_state.client
+        client = pilot.app.machine_state.client
         for _ in range(6):
             if not client.commands_of_type(AnswerDialog):
                 seen += text(pilot)
@@ -61,7 +61,7 @@ async def test_held_number_key_does_not_answer_a_long_dialog(monkeypatch, svg, t
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         await pilot.press(*"11111")
         await pilot.pause()
-        assert not pilot.app.window_state.client.commands_of_type(AnswerDialog)
+        assert not pilot.app.machine_state.client.commands_of_type(AnswerDialog)
         assert_snapshot(pilot, svg, txt)
 
 

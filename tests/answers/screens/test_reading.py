@@ -28,11 +28,11 @@ WIDE = (120, 30)
 
 async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monkeypatch):
     async with open_scene({"api": "o"}, SIZE) as one:
-        state = one.app.window_state
+        state = one.app.machine_state
         line = state.find_agent_list_entry("api-box")
         question = questions.question_from_request(ASKED._replace(lines=tuple(map(str, range(60)))))
         screen = full_screen_question.FullScreenQuestionScreen(state, line, question)
-        monkeypatch.setattr(full_screen_question, "monotonic", lambda: state.typed_at)
+        monkeypatch.setattr(full_screen_question, "monotonic", lambda: state.dashboard.typed_at)
         one.app.notify("It would cover a line", timeout=600)
         await one.pilot.pause()
         async with showing(one, screen):
@@ -40,11 +40,11 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
             chosen = []
             view = screen.query_one("#whole-text")
             screen.dismiss = chosen.append
-            state.typed_at = view.seen_at
+            state.dashboard.typed_at = view.seen_at
             for _ in range(4):
                 screen.action_answer("2")
-                state.typed_at += 0.4
-            state.typed_at = math.inf
+                state.dashboard.typed_at += 0.4
+            state.dashboard.typed_at = math.inf
             screen.action_answer("1")
             assert not chosen
             many = ASKED._replace(options=("No, " + "really " * 40,) * 8)
@@ -52,11 +52,11 @@ async def test_long_question_is_not_answered_while_unread_or_by_a_held_key(monke
                 screen._question = questions.question_from_request(request)
                 screen.on_resize()
                 screen.action_answer("8")
-                assert (chosen, state.ticks.list_ticked_option_keys(screen._question)) == ([], ())
+                assert (chosen, state.dashboard.ticks.list_ticked_option_keys(screen._question)) == ([], ())
             screen._question = questions.question_from_request(ASKED._replace(is_multi_select=True))
             screen.on_resize()
             screen.action_answer(questions.SUBMIT_KEY)
-            assert (chosen, state.last_outcome.message) == ([], guards.NOTHING_TICKED)
+            assert (chosen, state.dashboard.last_outcome.message) == ([], guards.NOTHING_TICKED)
         one.engine.answers[commands.ReadTerminalDialog] = commands.TerminalDialogContent(error="no dialog is open")
         assert "no dialog is open" in (await sending.fetch_question(state, line, None, whole=False)).message
 
@@ -65,7 +65,7 @@ async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
     scene = Scene({})
     scene.show(asking())
     async with open_scene(scene, SIZE) as one:
-        state = one.app.window_state
+        state = one.app.machine_state
         line = state.find_agent_list_entry("session:claude:s")
         dialog = TextAnswerDialog(state, line, questions.question_from_request(ASKED))
         released = hold_replies(one, commands.AnswerAgentRequest, commands.CommandOutcome(succeeded=True))
@@ -74,7 +74,7 @@ async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
             for text in ("", "1", "1"):
                 dialog.query_one("#own-text").value = text
                 dialog.action_send()
-            await one.until(lambda: state.unsent_answers.get(ASKED.id) == "1")
+            await one.until(lambda: state.dashboard.unsent_answers.get(ASKED.id) == "1")
             dialog.action_back()
             await one.pilot.pause()
             assert [draft.text for draft in scene.drafts.values()] == ["an earlier try"]
@@ -86,7 +86,7 @@ async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
 
 def redraw(one, key, *, watched=True):
     """Draw the pane at once, and return what it says about its question."""
-    one.nav.pane.show_agent(one.app.window_state.find_agent_list_entry(key), Content(""), watched=watched)
+    one.nav.pane.show_agent(one.app.machine_state.find_agent_list_entry(key), Content(""), watched=watched)
     return one.nav.pane.shown_question
 
 
@@ -103,7 +103,7 @@ def record_actions(one):
 async def test_dialog_cannot_be_answered_if_its_agent_or_terminal_may_have_moved_on():
     async with open_scene({"api": "? make"}, WIDE) as one:
         pane = one.nav.pane
-        state = one.app.window_state
+        state = one.app.machine_state
         blocked = one.engine.fleet
         await one.until(lambda: pane.shown_question.fully_visible)
         actions = record_actions(one)
@@ -187,7 +187,7 @@ async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):
         line = SimpleNamespace(state=State.BLOCKED, agent=SimpleNamespace(answerable_requests=lambda _: [mailed]))
         line.agent.work_folder = ""
         pane.is_entered = True
-        entered = PaneState(one.app.window_state, line, 80, shows_conversation=False, is_entered=True, is_watched=True)
+        entered = PaneState(one.app.machine_state, line, 80, shows_conversation=False, is_entered=True, is_watched=True)
         found = pane._question_placer._find_open_question(entered)
         assert (found.request, found.dialog) == (None, None), "a digit there is meant for the terminal"
 

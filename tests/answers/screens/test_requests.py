@@ -43,7 +43,7 @@ def shown_at(size):
 async def answers_after(pilot, *keys):
     await pilot.press(*keys)
     await pilot.pause()
-    return pilot.app.window_state.client.commands_of_type(AnswerAgentRequest)
+    return pilot.app.machine_state.client.commands_of_type(AnswerAgentRequest)
 
 
 @pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
@@ -56,14 +56,14 @@ async def test_number_answers_a_fully_visible_request_from_another_terminal(size
 @SIZES
 async def test_typed_answer_is_kept_if_it_is_refused(size, svg, txt):
     async with open_fleet(size, asking(), *shown_at(size), "4") as pilot:
-        client = pilot.app.window_state.client
+        client = pilot.app.machine_state.client
         answer = AnswerAgentRequest(ASKED.id, (), "no")
         client.answers[AnswerAgentRequest] = CommandOutcome(succeeded=False, message=TOO_LATE)
         assert await answers_after(pilot, *"no", "enter") == [answer]
         assert_snapshot(pilot, svg, txt)
         del client.answers[AnswerAgentRequest]
         assert await answers_after(pilot, "escape", *shown_at(size), "4", "enter") == [answer, answer]
-        assert not pilot.app.window_state.unsent_answers
+        assert not pilot.app.dashboard.unsent_answers
 
 
 async def test_number_pages_through_a_long_request_until_all_of_it_was_visible():
@@ -82,7 +82,7 @@ async def test_key_does_not_answer_a_request_that_was_just_replaced(monkeypatch)
     async with open_fleet((80, 24), asking()) as pilot:
         monkeypatch.setattr(question, "READ_SECS", 3600.0)
         pilot.app.screen.selection.by_user = True  # the first one could be answered at once
-        pilot.app.window_state.client.show(asking(id="77777777", lines=("command: git push",)))
+        pilot.app.machine_state.client.show(asking(id="77777777", lines=("command: git push",)))
         await pilot.pause()
         assert "git push" in text(pilot)
         assert await answers_after(pilot, "1") == []
@@ -107,7 +107,7 @@ async def test_away_key_toggles_away_mode(away):
     async with open_fleet((80, 24), asking()._replace(is_away=away), "A") as pilot:
         await pilot.pause()
         assert ("Press A when you are back" in text(pilot)) is away
-        assert pilot.app.window_state.client.commands_of_type(SetAwayMode) == [SetAwayMode(not away)]
+        assert pilot.app.machine_state.client.commands_of_type(SetAwayMode) == [SetAwayMode(not away)]
 
 
 # -- in a row, whose own dialog has "Yes, and don't ask again" where the request has "No" -----------------------------

@@ -33,7 +33,7 @@ from sot_tui.fleet.values import (
 )
 from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.examples import given_few_or_many
 from tests.support.screens.fleets import FakeClient
 from tests.support.screens.night import Night, find_folder
@@ -112,8 +112,8 @@ def test_cached_list_equals_a_full_rebuild_after_any_change(random, machine):
     now = NOW
     texts = EntryTextCache()
     client = FakeClient(fleet)
-    window = WindowState(client)
-    state = window.add_machine(machine, client) if machine else window
+    window = DashboardState(client).local
+    state = window.dashboard.add_machine(machine, client) if machine else window
     prefix = machine and f"@{machine}/"
     for _ in range(200):
         action = random.random()
@@ -130,7 +130,7 @@ def test_cached_list_equals_a_full_rebuild_after_any_change(random, machine):
             now = max(NOW, now + random.choice([1, 1, 1, 1, 2, 7, 25, -40]))
         client.fleet = fleet
         client.moment = now
-        state.marks = marks
+        state.dashboard.marks = marks
         cached = state.agents_on_this_machine
         rebuilt = overview.build_agent_list_snapshot(fleet, marks, now, machine)
         assert (list(cached.entries.items()), cached.needs) == (list(rebuilt.entries.items()), rebuilt.needs)
@@ -157,7 +157,7 @@ def test_pin_passes_to_the_next_conversation_at_the_address_when_its_own_closes(
     earlier, later = (Session("claude", conversation, "/src/shop") for conversation in "ab")
     agents = {"web": Agent("web", "box")}
     client = FakeClient(Fleet(host="box", registry_entries=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
-    window = WindowState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}}))
+    window = DashboardState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}})).local
     assert not window.agents_on_this_machine.entries["web"].mark.pinned
     client.fleet = client.fleet._replace(sessions={"web": later})
     assert window.agents_on_this_machine.entries["web"].mark.pinned
@@ -165,7 +165,7 @@ def test_pin_passes_to_the_next_conversation_at_the_address_when_its_own_closes(
 
 def test_cached_entry_follows_each_decision_and_the_others_are_kept():
     scene = Night([(name, name, "+ Done", "") for name in ("tax", "cart")])
-    window = WindowState(scene)
+    window = DashboardState(scene).local
     other = window.find_agent_list_entry("row:shop-wt-cart")
     task_id = window.find_agent_list_entry("row:shop-wt-tax").agent.task_id
     read = Decision(decided_at=scene.now(), version="v1", read_at=scene.now())
@@ -181,10 +181,10 @@ def test_cached_entry_follows_each_decision_and_the_others_are_kept():
 
 def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
     scene = Night([(name, name, "+ Done", "") for name in ("tax", "cart")])
-    window = WindowState(scene)
+    window = DashboardState(scene).local
     folder = find_folder("tax")
     other = window.find_agent_list_entry("row:shop-wt-cart")
-    window.marks = window.marks.with_preferences("row:shop-wt-tax", {"accepted": "tax"})
+    window.dashboard.marks = window.dashboard.marks.with_preferences("row:shop-wt-tax", {"accepted": "tax"})
     assert window.find_agent_list_entry("row:shop-wt-tax").task_status.phase is Phase.ACCEPTED
     merged = scene.fleet.git[folder]._replace(can_merge=False, is_merged=True)
     scene.show(scene.fleet._replace(git={**scene.fleet.git, folder: merged}))
@@ -210,7 +210,7 @@ def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task
     agent = Agent("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
     client = FakeClient(Fleet(host="box", registry_entries={"api-box": agent}, git={"/src/api": git}))
     client.moment = NOW
-    window = WindowState(client)
+    window = DashboardState(client).local
     (entry,) = window.agents_on_this_machine.entries.values()
     assert entry.task_status
     client.fleet = client.fleet._replace(started_tasks={make_terminal_agent_id("ws-1"): StartedTask("task:3")})

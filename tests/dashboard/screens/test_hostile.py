@@ -219,7 +219,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         painted(pilot)
-        app.window_state.show_command_result(CommandOutcome(succeeded=False, message=text))
+        app.machine_state.show_command_result(CommandOutcome(succeeded=False, message=text))
         await pilot.press("l")
         painted(pilot)
         await pilot.press("ctrl+r")
@@ -243,7 +243,7 @@ async def test_hostile_names_notes_and_wall_titles_have_no_effect(text):
     scene = Scene({"anna": f"* {said}", f"b{said}": "o"})
     scene.viewers = {row: terminal("$") for row in scene.viewers}  # a terminal may show a font's private signs
     async with open_scene(scene, (160, 30)) as opened:
-        opened.app.window_state.update_agent_marks("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
+        opened.app.machine_state.update_agent_marks("row:anna", name=f"[b]N{text}", note=f"[i]n{text}")
         opened.nav.select("anna-box")
         for keys in ("p", "w", "I", "N", "x", "v", ("ctrl+p", *"@anna")):
             await press(opened, *keys)
@@ -308,7 +308,7 @@ async def test_old_or_hostile_outside_text_is_labelled_and_inert(monkeypatch):
         return replies.pop(0) if replies else await asyncio.Event().wait()
 
     async with open_scene({"api": "o"}, SIZE) as one:
-        state = one.app.window_state
+        state = one.app.machine_state
         one.engine.answers[commands.ReadRemoteScreen] = read_screen
         async with showing(one, remote_row.RemoteTerminalScreen(state, "api-box")):
             await one.until(lambda: "as of" in one.widget_text("#far-head"))

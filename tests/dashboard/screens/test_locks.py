@@ -195,7 +195,7 @@ async def test_locks_that_cannot_be_inspected_are_not_shown_as_free():
         inboxes = INBOXES._replace(unknown="no /proc")
         markers = MARKERS._replace(others=None)
         scene.locks = commands.RegistryAndInboxLockStates(scene.fleet.lock, markers, inboxes)
-        async with showing(one, screen := LocksScreen(one.app.window_state)):
+        async with showing(one, screen := LocksScreen(one.app.machine_state)):
             assert "Cannot tell who holds" in one.widget_text("#locks-note")
             assert "could not be counted" in one.widget_text("#locks-note")
             assert "not looked at yet" in one.widget_text("#locks-detail-body")
@@ -230,7 +230,7 @@ async def test_lock_is_not_offered_again_after_a_failed_second_check_and_writes_
         refusal = commands.LockRecoveryResult(commands.LockRecoveryStatus.REFUSED, "it is alive")
         scene.show(scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
         released = hold_replies(one, commands.ClearStaleRegistryLock, refusal)
-        async with showing(one, dialog := LockRecoveryDialog(one.app.window_state, DEAD_HOLDER_LOCK)):
+        async with showing(one, dialog := LockRecoveryDialog(one.app.machine_state, DEAD_HOLDER_LOCK)):
             dialog.action_confirm()
             dialog.action_confirm()
             released.set()
@@ -246,7 +246,7 @@ async def test_clearing_a_lock_is_not_offered_if_the_window_is_read_only_or_the_
     async with open_scene({}, SIZE) as one:
         scene = one.engine
         scene.show(locked := scene.fleet._replace(lock=DEAD_HOLDER_LOCK))
-        async with showing(one, dialog := LockRecoveryDialog(one.app.window_state, DEAD_HOLDER_LOCK)):
+        async with showing(one, dialog := LockRecoveryDialog(one.app.machine_state, DEAD_HOLDER_LOCK)):
             assert dialog.focused.id == "recover-cancel"
             for change, is_offered in (
                 ({"stance": EngineRole.READ_ONLY}, False),

@@ -120,4 +120,4 @@ async def test_selection_stays_when_the_engine_of_the_window_ends(comm_home: Pat
                 await opened.until(lambda: describe_how_program_ended(second.fleet.rows[done.row]), "the row's end")
                 assert set(seen) == {(True, "")}
                 assert opened.lines.selected_key == key
-                assert app.window_state.last_outcome is None
+                assert app.dashboard.last_outcome is None

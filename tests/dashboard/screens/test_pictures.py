@@ -92,7 +92,7 @@ async def test_picture(size, look, keys, state, svg, txt):
     async with open_fleet(size, state[0], *keys, prepare_client=held, **look) as pilot:
         app = pilot.app
         for later in state[1:]:
-            app.window_state.client.show(later)
+            app.machine_state.client.show(later)
         await assert_snapshot_when(lambda _: not any(one.node is app.screen for one in app.workers), pilot, svg, txt)
 
 

@@ -24,7 +24,7 @@ def path(tmp_path, monkeypatch):
 
 def follow_settings(opened):
     app = opened.app
-    app.settings = LiveSettings(SettingsFile(os.environ), app.window_state, app.apply_changed_settings, readonly=False)
+    app.settings = LiveSettings(SettingsFile(os.environ), app.machine_state, app.apply_changed_settings, readonly=False)
 
 
 async def save(opened, path, text):
@@ -98,7 +98,7 @@ async def test_opening_settings_from_the_palette_creates_the_file_and_applies_th
 async def test_y_is_the_only_single_key_that_confirms(comm_home, key, choice):
     async with joined_dashboard(comm_home) as opened:
         choices = []
-        await opened.app.push_screen(ConfirmDialog(opened.app.window_state, "?", (("a", "b"),), "Do"), choices.append)
+        await opened.app.push_screen(ConfirmDialog(opened.app.machine_state, "?", (("a", "b"),), "Do"), choices.append)
         await opened.until(lambda: "Yes, do (y)" in opened.screen_text())
         await opened.pilot.press(key)
         await opened.until(lambda: choices == [choice])

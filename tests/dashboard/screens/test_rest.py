@@ -8,7 +8,7 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens import key_queue, themes
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW, FakeClient, fleet
 
 
@@ -24,7 +24,7 @@ def worked_out(monkeypatch):
 def test_idle_list_is_correct_every_second_and_is_seldom_rebuilt(worked_out):
     client = FakeClient(fleet())
     built = 0
-    desk = WindowState(client)
+    desk = DashboardState(client).local
     first = desk.agents_on_this_machine
     for second in (*range(700), 3, 4, 5, 6, 9000):
         client.moment = NOW + second
@@ -32,13 +32,13 @@ def test_idle_list_is_correct_every_second_and_is_seldom_rebuilt(worked_out):
         worked_out.clear()
         cached = desk.agents_on_this_machine
         built += len(worked_out)
-        assert cached == overview.build_agent_list_snapshot(client.fleet, desk.marks, client.moment), second
+        assert cached == overview.build_agent_list_snapshot(client.fleet, desk.dashboard.marks, client.moment), second
     assert desk.agents_on_this_machine != first
     assert built < 100 * len(first.entries)
 
 
 def test_only_the_entry_of_the_changed_agent_is_rebuilt(worked_out):
-    desk = WindowState(FakeClient(fleet()))
+    desk = DashboardState(FakeClient(fleet())).local
     assert len(desk.agents_on_this_machine.entries) == len(worked_out) > 1
     worked_out.clear()
     changed = desk.fleet.registry_entries["Notes-box"]._replace(summary="new")
@@ -51,11 +51,11 @@ UNUSED_FIELDS = {"registry", "lock", "revision", "event_count", "last_turn_numbe
 
 
 def test_list_is_kept_if_only_fields_that_it_does_not_read_change():
-    desk = WindowState(FakeClient(fleet()))
+    desk = DashboardState(FakeClient(fleet())).local
     before = desk.agents_on_this_machine
     desk.client.fleet = desk.fleet._replace(**{field: object() for field in UNUSED_FIELDS})
     assert desk.agents_on_this_machine is before
-    assert overview.build_agent_list_snapshot(desk.fleet, desk.marks, desk.now()) == before
+    assert overview.build_agent_list_snapshot(desk.fleet, desk.dashboard.marks, desk.now()) == before
 
 
 def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
@@ -74,7 +74,7 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
     per_agent |= {"checks", "planned_tasks"}
     per_agent |= {"decisions", "started_tasks", "turns"}  # they reach an entry through its agent's view
     for field in set(Fleet._fields) - per_agent - UNUSED_FIELDS - {"git"}:
-        desk = WindowState(FakeClient(fleet()))
+        desk = DashboardState(FakeClient(fleet())).local
         count = len(desk.agents_on_this_machine.entries)
         value = getattr(desk.fleet, field)
         worked_out.clear()
@@ -122,9 +122,9 @@ async def test_idle_screen_delays_ages_but_not_states_keys_or_notices():
         assert ticks(20, painting=True) == 4
         ticks(5)
         assert ticks(60) == 4, "no age counts seconds, so redraws are rarer"
-        app.window_state.client.moment += 9000
+        app.machine_state.client.moment += 9000
         assert ticks(1) == 1
-        app.window_state.show_success("Done")
+        app.machine_state.show_success("Done")
         assert ticks(10) == 10
         await pilot.press("j")
         assert ticks(10) == 10

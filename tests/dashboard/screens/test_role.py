@@ -113,7 +113,7 @@ async def test_second_dashboard_visibly_takes_over_when_the_first_ends(comm_home
             why = f"the dashboard of pid {pid} hosts; this one is read-only until it ends"
             assert opened.widget_text("#role-banner") == why
             await opened.until(
-                lambda: "operator-box" in opened.app.window_state.fleet.registry_entries,
+                lambda: "operator-box" in opened.app.machine_state.fleet.registry_entries,
                 "what the first one writes is seen",
             )
             opened.nav.select("ready")
@@ -134,7 +134,7 @@ async def test_mail_of_the_user_is_shown_without_moving_the_cursor_if_another_da
     """The operator's mail is polled by one dashboard only: by the other one no cursor moves."""
     home = put_entries(comm_home, ready=DONE)
     async with engine(comm_home), looking(comm_home) as opened:
-        await opened.until(lambda: "operator-box" in opened.app.window_state.fleet.registry_entries)
+        await opened.until(lambda: "operator-box" in opened.app.machine_state.fleet.registry_entries)
         line = frames.encode_frame("ready", "operator-box", "r", "hello there", format_timestamp(home.clock.now()))
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await opened.until(lambda: opened.fleet.get_mail("operator-box").unread == 1)

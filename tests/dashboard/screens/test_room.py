@@ -48,9 +48,9 @@ async def test_list_and_keys_stay_visible_in_a_short_window(size: tuple[int, int
 async def test_overlong_message_ends_with_an_ellipsis(size, lines):
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=size) as pilot:
-        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        opened = OpenDashboard(None, app.machine_state.client, app, pilot)
         message = app.screen.query_one("#message")
-        app.window_state.show_success(" ".join(f"word{number}" for number in range(200)))
+        app.machine_state.show_success(" ".join(f"word{number}" for number in range(200)))
         await opened.until(lambda: message.size.height == lines)
         await opened.until(lambda: opened.screen_text().split("\n")[message.region.bottom - 1].rstrip().endswith(" …"))
         assert " word0 word1 " in opened.screen_text()
@@ -58,7 +58,7 @@ async def test_overlong_message_ends_with_an_ellipsis(size, lines):
 
 async def test_window_follows_a_resize_even_if_the_process_stalls_during_it(monkeypatch):
     async with open_fleet((120, 40), fleet()) as pilot:
-        opened = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
+        opened = OpenDashboard(None, pilot.app.machine_state.client, pilot.app, pilot)
         run_timer = Timer._run
 
         async def start_overdue(timer):
@@ -97,7 +97,7 @@ async def test_dialog_is_centred_under_the_top_bar_with_its_buttons_visible_at_a
         screen = pilot.app.screen
         for width, height in ((120, 40), (80, 24), (50, 20)):
             await pilot.resize_terminal(width, height)
-            await OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot).until(
+            await OpenDashboard(None, pilot.app.machine_state.client, pilot.app, pilot).until(
                 lambda w=width: screen.region.width == w
             )
             frame = screen.query("Vertical, VerticalScroll").first()

@@ -165,7 +165,7 @@ async def test_read_only_dashboard_refuses_every_writing_key_with_a_reason_and_c
     async with looking(comm_home) as opened:
         for key, label in WRITING:
             opened.nav.select({"d": "ready", "x": "gone"}.get(key, "asks"))
-            opened.app.window_state.last_outcome = None
+            opened.app.dashboard.last_outcome = None
             await opened.pilot.pause()
             await refused(opened, key, label)
             await opened.until(lambda: opened.widget_text("#message") == ONLY_LOOKS)
@@ -188,7 +188,7 @@ async def test_read_only_dashboard_shows_mail_and_refuses_its_writing_keys(comm_
         await opened.until(lambda: len(index(opened).line_keys) == 1)
         assert "they stay unread" in opened.widget_text("#mail-title")
         for key, label in (("r", "reply"), ("c", "new message"), ("b", "to all"), ("o", "editor")):
-            opened.app.window_state.last_outcome = None
+            opened.app.dashboard.last_outcome = None
             await refused(opened, key, label)
             await opened.until(lambda: opened.widget_text("#message") == ONLY_LOOKS)
             assert isinstance(opened.app.screen, InboxScreen)

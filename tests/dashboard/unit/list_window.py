@@ -13,7 +13,7 @@ from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.machines.status import OFFLINE, MachineOutage
 from sot_tui.screens.terminals.question_placement import ShownQuestionState
 from sot_tui.screens.widgets import lines
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night
 from tests.support.screens.scenes import Scene
@@ -58,8 +58,8 @@ class Screen:
     refresh_on_clock_tick = refresh_from_agent_snapshot = update_key_hint_line = staticmethod(ignore)
     update_status_lines = set_focus = staticmethod(ignore)
 
-    def __init__(self, window_state):
-        self.window_state = window_state
+    def __init__(self, machine_state):
+        self.machine_state = machine_state
         self.choices = []
         self.dialogs = []
         self.jobs = []
@@ -88,9 +88,9 @@ class Window:
 
     def __init__(self, scene, selected="", **machines):
         self.scene = Scene(scene) if isinstance(scene, dict) else scene
-        self.state = WindowState(self.scene)
+        self.state = DashboardState(self.scene).local
         for name, client in machines.items():
-            self.state.add_machine(name, client)
+            self.state.dashboard.add_machine(name, client)
         self.screen = Screen(self.state)
         self.typed = []
         self.sizes = []
@@ -141,7 +141,7 @@ class Window:
 
     def entry(self, name):
         """Return the entry of the agent in this terminal, or with this address, on any machine."""
-        entries = self.state.all_agents.entries.values()
+        entries = self.state.dashboard.all_agents.entries.values()
         return next(line for line in entries if name in {line.agent.address, line.agent.row and line.agent.row.id})
 
     def select(self, name):
@@ -153,7 +153,7 @@ class Window:
 
     @property
     def message(self):
-        return self.state.last_outcome.message if self.state.last_outcome else ""
+        return self.state.dashboard.last_outcome.message if self.state.dashboard.last_outcome else ""
 
 
 def tasks(*names):

@@ -17,7 +17,7 @@ from sot_tui.fleet.turns.events import Turn, TurnTracker
 from sot_tui.fleet.values import Fleet, RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW, agents, entry, fleet, unread_summary
 from tests.support.screens.scenes import Scene
 
@@ -188,8 +188,8 @@ def test_many_pushes_are_combined_into_one_toast() -> None:
 @pytest.mark.guard
 @pytest.mark.parametrize(("only_machine", "count"), [("", 1), ("atlas", 0)])
 async def test_window_that_shows_only_another_machine_raises_no_alert(only_machine, count):
-    state = WindowState(Scene({"api": "o"}), only_machine=only_machine)
-    state.add_machine("atlas", Scene({}))
+    state = DashboardState(Scene({"api": "o"}), only_machine=only_machine).local
+    state.dashboard.add_machine("atlas", Scene({}))
     collector = alerts.NewNotificationCollector(state)
     collector.take_waiting_agent_notifications()
     state.client.put("api", "? make")

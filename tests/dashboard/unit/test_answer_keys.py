@@ -39,7 +39,7 @@ def window():
 
 async def press(window, key, after=5.0):
     """Press a key some seconds after the question was shown, and return the answers sent so far."""
-    window.state.typed_at = SHOWN_AT + after
+    window.state.dashboard.typed_at = SHOWN_AT + after
     window.answerer.handle_answer_key(key)
     await window.screen.finish()
     return [(answer.row, answer.key) for answer in window.scene.commands_of_type(AnswerDialog)]
@@ -70,7 +70,7 @@ async def test_key_is_ignored_if_the_selected_agent_has_just_begun_to_ask(window
 
 async def test_click_is_ignored_if_the_buttons_have_just_moved(window):
     window.pane.request_view.moved_at = SHOWN_AT + 4.9
-    window.state.clicked_at = SHOWN_AT + 5
+    window.state.dashboard.clicked_at = SHOWN_AT + 5
     assert not await press(window, "1")
 
 
@@ -103,7 +103,7 @@ async def test_keys_are_refused_while_an_answer_is_being_sent_or_nothing_can_be_
     window.view.is_opening = True
     assert "only just appeared" in explain("answer")
     window.view.is_opening = False
-    window.state.typed_at = SHOWN_AT + 5
+    window.state.dashboard.typed_at = SHOWN_AT + 5
     window.answerer.handle_answer_key("1")
     reason = explain("answer")
     await window.screen.finish()
@@ -116,7 +116,7 @@ async def test_lasting_answer_is_not_sent_if_cancelled_or_double_clicked(window,
     clock.now = SHOWN_AT + 5
     assert not await press(window, "2")
     window.screen.choices = [1, 1]
-    window.state.clicked_at = SHOWN_AT + 5
+    window.state.dashboard.clicked_at = SHOWN_AT + 5
     assert not await press(window, "2")
     assert await press(window, "2", after=6) == [("api", "2")]
 

@@ -62,7 +62,7 @@ class UnstartedApp(SotApp):
 async def test_exit_saves_the_drafts_even_before_the_first_frame():
     scene = Scene({})
     app = UnstartedApp(scene)
-    app.window_state.drafts.get_or_add_draft(Draft("to-api", "api-box", "Hello"))
+    app.dashboard.drafts.get_or_add_draft(Draft("to-api", "api-box", "Hello"))
     await app.on_unmount()
     assert ([draft.text for draft in scene.drafts.values()], app.shown.is_set()) == (["Hello"], True)
 
@@ -72,13 +72,13 @@ async def test_key_for_an_agent_never_overtakes_an_earlier_key_or_an_opening_scr
     driver = SimpleNamespace(output=SimpleNamespace(display_lag_seconds=lambda _: 3.0))
     monkeypatch.setattr(app_module, "get_terminal_driver", lambda _: driver)
     await app.on_event(first := Key("a", "a"))
-    assert app.window_state.typed_at == first.time
+    assert app.dashboard.typed_at == first.time
     app.blockers = {"a screen"}
     await app.on_event(Key("b", "b"))
     app.blockers = set()
     app._keys.is_empty = False
     await app.on_event(Key("c", "c"))
-    assert (app.routed, app.queued, app.window_state.screen_lag) == (["a"], ["b", "c"], 3.0)
+    assert (app.routed, app.queued, app.dashboard.screen_lag) == (["a"], ["b", "c"], 3.0)
 
 
 async def test_drafts_follow_the_disk_when_the_role_changes_or_another_window_sends_one():
@@ -89,11 +89,11 @@ async def test_drafts_follow_the_disk_when_the_role_changes_or_another_window_se
     scene.drafts["to-api"] = SavedDraft("to-api", "api-box", "Hello")
     make_read_only(scene)
     await app.finish()
-    assert len(app.window_state.drafts.list_unsent()) == 1
+    assert len(app.dashboard.drafts.list_unsent()) == 1
     scene.drafts.clear()
     change(scene, event_count=1)
     await app.finish()
-    assert not app.window_state.drafts.list_unsent()
+    assert not app.dashboard.drafts.list_unsent()
 
 
 async def test_bell_rings_for_a_new_need_but_not_for_one_that_was_there_on_connecting(monkeypatch):
@@ -102,7 +102,7 @@ async def test_bell_rings_for_a_new_need_but_not_for_one_that_was_there_on_conne
     rung = []
     monkeypatch.setattr(app_module, "get_terminal_driver", lambda _: True)
     monkeypatch.setattr(app_module, "write_to_terminal", lambda _, text: rung.extend(text))
-    atlas = app.window_state.add_machine("atlas", Scene({}))
+    atlas = app.dashboard.add_machine("atlas", Scene({}))
     atlas.outage = OUTAGE
     await app.finish()
     assert "atlas" not in app._alerts
@@ -114,9 +114,9 @@ async def test_bell_rings_for_a_new_need_but_not_for_one_that_was_there_on_conne
 async def test_copy_by_an_agent_and_a_failed_worker_are_reported():
     app = UnstartedApp(Scene({}))
     app.on_auto_connecting_terminal_view_copied(SimpleNamespace(text="abc"))
-    assert "3 characters" in app.window_state.last_outcome.message
+    assert "3 characters" in app.dashboard.last_outcome.message
     app.on_worker_state_changed(SimpleNamespace(state=WorkerState.ERROR, worker=SimpleNamespace(error=OSError("full"))))
-    assert "full" in app.window_state.last_outcome.message
+    assert "full" in app.dashboard.last_outcome.message
 
 
 async def test_typing_resizes_only_the_entered_terminal_and_is_not_covered_by_a_toast():
@@ -125,12 +125,12 @@ async def test_typing_resizes_only_the_entered_terminal_and_is_not_covered_by_a_
             return [(text, False)], False
 
         await app._show_push_toasts(SimpleNamespace(read_push_toasts_and_check_for_notice=read))
-        return state.last_outcome.message
+        return state.dashboard.last_outcome.message
 
     async with open_scene({"api": "o"}, (120, 14)) as opened:
         app = opened.app
         nav = opened.nav
-        state = opened.app.window_state
+        state = opened.app.machine_state
         viewer = opened.engine.viewers["api"]
         assert (viewer.sized_by, nav._get_agent_with_input_focus()) == ("", None)
         app.show_toast = lambda text, **_: pytest.fail(f"a toast covers the screen: {text}")
@@ -208,10 +208,10 @@ async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(mon
     scene = Scene({"api": f"? {HOSTILE}", "docs": "-"})
     change_row(scene, "api", title=HOSTILE)
     async with open_scene(scene, (50, 14)) as opened:
-        state = opened.app.window_state
-        state.marked.add(opened.id_of("docs-box"))
+        state = opened.app.machine_state
+        state.dashboard.marked.add(opened.id_of("docs-box"))
         await opened.app.push_screen(TerminalGridScreen(state, "", ()))
-        await opened.until(lambda: state.last_outcome and "docs" in state.last_outcome.message)
+        await opened.until(lambda: state.dashboard.last_outcome and "docs" in state.dashboard.last_outcome.message)
         tile = opened.app.screen.query_one(".asks")
         assert (tile.border_title.count("␛"), "\x1b" in tile.border_title) == (2, False)
 
@@ -230,4 +230,4 @@ async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(mon
         screen.copy_with_notice = lambda text, _: copied.append(text)
         screen.action_copy()
         screen.show_push_notification_inline("a push", good=True)
-        assert (lines.line_keys, copied, state.last_outcome.message) == (("1", "2"), ["a␛[2Jb"], "a push")
+        assert (lines.line_keys, copied, state.dashboard.last_outcome.message) == (("1", "2"), ["a␛[2Jb"], "a push")

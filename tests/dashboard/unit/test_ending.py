@@ -66,7 +66,7 @@ async def test_ending_skips_a_marked_agent_that_is_unreachable_or_alive_elsewher
     atlas = Scene({"far": "o"})
     nas = Scene({"locked": "o"})
     window = Window({"api": "o"}, atlas=atlas, nas=nas)
-    window.state.machines["atlas"].outage = OUTAGE
+    window.state.dashboard.machines["atlas"].outage = OUTAGE
     make_read_only(nas)
     change(window.scene, registry_entries={**window.scene.fleet.registry_entries, **agents({"outside": entry()})})
     assert await end(window, "api", "far", "locked", "outside", choice=2) == ["api"]

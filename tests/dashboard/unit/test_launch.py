@@ -28,7 +28,7 @@ HOSTILE = "a\x1b[2Jb"
 async def test_launch_exits_on_signals_closes_the_engine_and_reports_what_went_wrong(monkeypatch, capsys):
     async def run(app, **_):
         assert set(handlers.values()) == {app.exit}
-        app.crash = KeyError(app.window_state.last_outcome.message)
+        app.crash = KeyError(app.dashboard.last_outcome.message)
 
     async def close():
         connection.parting_message = HOSTILE

@@ -16,7 +16,7 @@ from sot_tui.screens.terminals import heading, wall
 from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.widgets.lines import fit_span
 from sot_tui.screens.widgets.top_bar import TopBar
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock, draw, make_read_only
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, agents, entry, fleet, inbox_message
 from tests.support.screens.night import Night
@@ -34,7 +34,7 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW)
 
 
 async def test_heading_of_a_task_that_removed_tests_says_so():
-    state = WindowState(Scene({"api": "+ Done"}))
+    state = DashboardState(Scene({"api": "+ Done"})).local
     line = state.find_agent_list_entry("api-box")
     check = WorkCheck(
         CheckState.PASSED, turn_stamp=get_turn(line.agent, NOW).mark.stamp, doubts=WorkDoubts(lost_tests=("t",))
@@ -121,7 +121,7 @@ async def test_no_escape_in_a_title_project_branch_or_summary_is_drawn():
     for name in ("api", "web"):
         assert "␛" in entry_text.collect_entry_text(window.state, window.entry(name)).summary
     change_row(window.scene, "api", label=HOSTILE, root=f"/src/{HOSTILE}", handle="")
-    line = next(line for line in window.state.all_agents.entries.values() if HOSTILE in line.name)
+    line = next(line for line in window.state.dashboard.all_agents.entries.values() if HOSTILE in line.name)
     titled = line._replace(label=line.label._replace(title=HOSTILE, place=HOSTILE))
     twin = titled._replace(identity="twin", label=titled.label._replace(place="tmux"))
     projects = titles.name_projects([line, window.entry("zoo")])
@@ -171,18 +171,18 @@ def test_selected_need_is_shown_and_the_others_are_counted_if_they_do_not_fit():
 )
 async def test_needs_of_a_machine_that_cannot_be_seen_are_shown_as_unknown(prepare, problem):
     state = Window({}, atlas=Scene({})).state
-    assert not describe_machines_with_stale_data(state)
-    prepare(state.machines["atlas"])
-    assert describe_machines_with_stale_data(state) == [problem]
+    assert not describe_machines_with_stale_data(state.dashboard)
+    prepare(state.dashboard.machines["atlas"])
+    assert describe_machines_with_stale_data(state.dashboard) == [problem]
     assert format_no_waiting_agents_text(state) == "No known needs"
     assert problem in format_empty_list_text(state).plain
 
 
 async def test_grid_has_no_tiles_for_the_terminals_of_an_offline_machine():
     state = Window({"api": "* Working"}, atlas=Scene({"far": "* Working"})).state
-    assert len(wall.choose_agents_for_tiles(state, (), 9, "")) == 2
-    state.machines["atlas"].outage = OUTAGE
-    assert len(wall.choose_agents_for_tiles(state, (), 9, "")) == 1
+    assert len(wall.choose_agents_for_tiles(state.dashboard, (), 9, "")) == 2
+    state.dashboard.machines["atlas"].outage = OUTAGE
+    assert len(wall.choose_agents_for_tiles(state.dashboard, (), 9, "")) == 1
 
 
 async def test_line_with_an_unreadable_inbox_is_listed_and_says_so():

@@ -50,8 +50,8 @@ async def test_run_again_starts_nothing_if_the_command_is_unknown():
 async def test_keys_typed_for_a_shell_that_fails_to_open_do_not_act_on_the_list(clock):
     window = Window({"api": "o"}, "api")
     window.scene.answers[commands.OpenShell] = commands.StartRowResult(succeeded=False, message="no shell")
-    await lifecycle.open_shell(window.state, window.entry("api"), window.focus, (80, 24))
-    window.state.typed_at = clock.now
+    await lifecycle.open_shell(window.state.dashboard, window.entry("api"), window.focus, (80, 24))
+    window.state.dashboard.typed_at = clock.now
     assert window.router.route_key(commands.KeyPress("x"))
 
 
@@ -150,7 +150,7 @@ async def test_accepted_work_is_not_merged_after_it_changes():
     window.refresh()
     assert window.selection.entries_to_merge
     edit_work(window, "unseen")
-    assert not accepted.list_accepted(window.state)
+    assert not accepted.list_accepted(window.state.dashboard)
     window.refresh()
     assert not window.selection.entries_to_merge
 
@@ -159,7 +159,7 @@ async def test_accepting_keeps_the_accepted_work_of_a_machine_that_is_not_listed
     window = Window(tasks("tax"), TAX, atlas=tasks("cart"))
     remote = window.entry(CART).identity
     window.state.update_agent_marks(remote, accepted="cart")
-    window.state.remove_machine("atlas")
+    window.state.dashboard.remove_machine("atlas")
     window.selection.toggle_mark()
-    window.state.add_machine("atlas", tasks("cart"))
-    assert len(accepted.list_accepted(window.state)) == 2
+    window.state.dashboard.add_machine("atlas", tasks("cart"))
+    assert len(accepted.list_accepted(window.state.dashboard)) == 2

@@ -30,7 +30,7 @@ def window():
 
 def press(window, key, at):
     """Return whether the key was kept from the list."""
-    window.state.typed_at = at
+    window.state.dashboard.typed_at = at
     return window.router.route_key(key)
 
 
@@ -183,7 +183,7 @@ async def test_cursor_follows_an_agent_that_gets_a_new_id(window):
         window.scene, rows=rows, registry_entries={**listed, "api-box": listed["api-box"]._replace(workspace_id="api2")}
     )
     window.scene.put("new", "? make")
-    window.selection.lines.set_entries(window.state.all_agents.entries)
+    window.selection.lines.set_entries(window.state.dashboard.all_agents.entries)
     assert window.selection.selected_entry_key == window.entry("api2").identity
 
 

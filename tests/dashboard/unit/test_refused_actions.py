@@ -38,7 +38,7 @@ async def test_action_says_why_it_does_not_fit_the_selected_agent(selected, acti
         },
     )
     window = Window(scene, selected, atlas=Scene({"far": "o"}))
-    window.state.machines["atlas"].outage = OUTAGE
+    window.state.dashboard.machines["atlas"].outage = OUTAGE
     explanation = window.availability.explain_why_action_unavailable(action)
     assert reason in explanation if reason else not explanation
 
@@ -76,27 +76,27 @@ async def test_action_that_does_not_apply_to_the_selected_agent_is_refused(selec
 async def test_reply_does_not_silently_skip_a_marked_terminal_that_cannot_be_written_to():
     window = Window({"api": "o"}, "api")
     change(window.scene, rows={**window.scene.fleet.rows, "side": SHELL})
-    window.state.marked |= {window.entry("api").identity, window.entry("side").identity}
+    window.state.dashboard.marked |= {window.entry("api").identity, window.entry("side").identity}
     assert "cannot get messages" in window.availability.explain_why_action_unavailable("reply")
 
 
 async def test_every_action_that_would_reach_an_offline_machine_is_refused():
     window = Window({}, "far", atlas=Scene({"far": "? make"}))
-    window.state.machines["atlas"].outage = OUTAGE
+    window.state.dashboard.machines["atlas"].outage = OUTAGE
     for action in ("answer", "allow_all", "end", "merge", "interrupt", "type", "new_agent", "account", "broadcast"):
         assert "Nothing was sent" in window.availability.explain_why_action_unavailable(action), action
 
 
 async def test_planned_task_is_never_acted_on_as_an_agent_nor_while_its_machine_is_offline():
     window = Window(Night([("tax", "Round tax", "* Working", ""), ("cart", "Save carts", "", "tax")]))
-    task = next(line for line in window.state.all_agents.entries.values() if line.agent.planned_task)
+    task = next(line for line in window.state.dashboard.all_agents.entries.values() if line.agent.planned_task)
     window.selection.select_entry(task.identity)
     explain = window.availability.explain_why_action_unavailable
     assert (explain("end"), "has not started" in explain("interrupt")) == ("", True)
     assert "on their own" in window.availability.explain_why_agent_cannot_be_ended(task)
     window.state.outage = OUTAGE
     assert "Nothing was sent" in explain("end")
-    window.state.marked |= {task.identity, window.entry(TAX).identity}
+    window.state.dashboard.marked |= {task.identity, window.entry(TAX).identity}
     assert not window.availability.list_planned_targets("end")
     assert "No marked agent can be ended" in explain("end")
 

@@ -20,7 +20,7 @@ from sot_tui.engine.command_types.terminals import released_texts
 from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.screens.dialogs import project, spawn, spawn_start, spawn_suggestions
 from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, FormError, StartAgentForm
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.answers.request_scene import returning
 from tests.support.screens.pilot import patient_pilot
@@ -67,7 +67,7 @@ def test_worktree_is_proposed_for_a_folder_in_use_if_git_allows():
 
 def test_suggestions_from_another_machine_are_inert_and_use_none_of_our_variables():
     assert all(span[0].isprintable() for span in spawn_suggestions.paint_suggestion("a\x1b[2J", 40, False))
-    atlas = WindowState(Scene({})).add_machine("atlas", Scene({}))
+    atlas = DashboardState(Scene({})).add_machine("atlas", Scene({}))
     assert not spawn_suggestions.get_known_env_vars_of_machine(atlas)
 
 
@@ -75,7 +75,9 @@ def create_screen(question=None):
     """Return a stand-in for a screen on which the user cancels every further dialog."""
     scene = Scene({})
     scene.answers[ReadProjectQuestion] = ProjectQuestionResult(question=question)
-    return SimpleNamespace(window_state=WindowState(scene), is_open=True, push_screen_and_await_result=returning(False))
+    return SimpleNamespace(
+        machine_state=DashboardState(scene).local, is_open=True, push_screen_and_await_result=returning(False)
+    )
 
 
 @pytest.fixture
@@ -88,14 +90,14 @@ def _without_dialogs(monkeypatch):
 @pytest.mark.parametrize("reason", ["", "is_new", "is_setup_approved", "is_check_approved", "is_teardown_approved"])
 async def test_user_is_asked_about_a_new_project_or_an_unapproved_command(reason):
     screen = create_screen(QUESTION._replace(**{reason: reason == "is_new"}) if reason else QUESTION)
-    answer = await project.ask_if_due(screen, screen.window_state, "/src", for_new_worktree=True, needs_check=True)
+    answer = await project.ask_if_due(screen, screen.machine_state, "/src", for_new_worktree=True, needs_check=True)
     assert answer is (False if reason else None)
 
 
 async def submit(form, result=FAILED, question=None):
     """Submit a form for a new worktree. Return what the form gets back, and how often a start was requested."""
     screen = create_screen(question)
-    scene = screen.window_state.client
+    scene = screen.machine_state.client
     names = iter(range(100))
     scene.answers[CreateRow] = result
     suggestions = SimpleNamespace(
@@ -124,7 +126,7 @@ async def test_retry_of_a_failed_start_makes_no_second_agent_worktree_or_branch_
 
 async def open_form(one, folders):
     one.engine.answers[ListFolders] = folders
-    await one.app.push_screen(dialog := spawn.StartAgentDialog(one.app.window_state, "/src/shop", (80, 24)))
+    await one.app.push_screen(dialog := spawn.StartAgentDialog(one.app.machine_state, "/src/shop", (80, 24)))
     await one.pilot.pause()
     return dialog
 
@@ -143,8 +145,8 @@ async def test_form_submitted_before_its_folder_is_known_starts_one_agent_as_sho
 
     async with open_scene({}, (80, 24)) as one:
         scene = one.engine
-        state = one.app.window_state
-        atlas = WindowState(Scene({}))
+        state = one.app.machine_state
+        atlas = DashboardState(Scene({})).local
         scene.answers[CreateRow] = start
         dialog = await open_form(one, list_folders)
         folder = dialog.query_one("#spawn-folder")
@@ -158,8 +160,8 @@ async def test_form_submitted_before_its_folder_is_known_starts_one_agent_as_sho
             listed.set()
             await one.pilot.pause()
 
-        await submit_while(lambda: setattr(dialog, "window_state", atlas))
-        dialog.window_state = state
+        await submit_while(lambda: setattr(dialog, "machine_state", atlas))
+        dialog.machine_state = state
         assert dialog._suggestions.listed_path is None
         await submit_while(lambda: folder.set_reactive(type(folder).value, "/src/other"))
         folder.set_reactive(type(folder).value, "/src/shop")
@@ -171,11 +173,11 @@ async def test_form_submitted_before_its_folder_is_known_starts_one_agent_as_sho
         dialog._fields.show_applicable()
         dialog._fields._machines["atlas"] = atlas
         dialog._fields._choose_machine("atlas")
-        assert (dialog.window_state, state.form.shown_location) == (state, HERE)
+        assert (dialog.machine_state, state.dashboard.form.shown_location) == (state, HERE)
         started.set()
         await one.pilot.pause()
         assert [request.worktree for request in scene.commands_of_type(CreateRow)] == [""]
-        state.form.folder = "/src/other"
+        state.dashboard.form.folder = "/src/other"
         assert not dialog._suggestions.project
 
 
@@ -183,7 +185,7 @@ async def test_form_starts_nothing_if_it_cannot_do_what_it_shows_and_outside_tex
     async with open_scene({}, (80, 24)) as one:
         one.engine.answers[ListBranches] = BranchSuggestions("ma\x1bin")
         dialog = await open_form(one, FolderSuggestions(project="/src/shop", agents=(("x'); quit('", "X"),)))
-        form = one.app.window_state.form
+        form = one.app.dashboard.form
         task = dialog.query_one("#spawn-task")
         assert not dialog._suggestions.folders.agents
         await dialog._suggestions._load_branches("/src/shop")

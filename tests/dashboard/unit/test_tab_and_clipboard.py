@@ -7,7 +7,7 @@ import pytest
 from sot_tui.fleet.values import RegistryReadResult
 from sot_tui.screens import alerts, clipboard, terminal_tab
 from sot_tui.screens.machines.status import MachineOutage
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
 
@@ -15,20 +15,20 @@ pytestmark = pytest.mark.guard
 
 
 async def test_tab_does_not_say_idle_while_a_machine_cannot_be_seen():
-    state = WindowState(Scene({"api": "o"}))
+    state = DashboardState(Scene({"api": "o"})).local
 
     def read_state():
         return terminal_tab.build_terminal_tab_title_and_status(state).status.state
 
     assert read_state() == "idle"
-    state.is_loading_machines = True
+    state.dashboard.is_loading_machines = True
     assert read_state() == "clear"
-    state.is_loading_machines = False
+    state.dashboard.is_loading_machines = False
     seen = state.client.fleet
     state.client.fleet = seen._replace(registry=RegistryReadResult())
     assert read_state() == "clear"
     state.client.fleet = seen
-    state.add_machine("atlas", Scene({})).outage = MachineOutage("at\x07las", "offline", "", NOW, NOW)
+    state.dashboard.add_machine("atlas", Scene({})).outage = MachineOutage("at\x07las", "offline", "", NOW, NOW)
     assert read_state() == "clear"
     assert terminal_tab.build_terminal_tab_title_and_status(state).title.isprintable()
 
@@ -66,6 +66,6 @@ def test_clipboard_of_this_machine_is_not_used_if_the_user_sits_elsewhere(monkey
 
 
 async def test_tab_status_is_cut_if_an_agent_name_is_long():
-    state = WindowState(Scene({"a" * 200: "? make"}))
+    state = DashboardState(Scene({"a" * 200: "? make"})).local
     message = terminal_tab.build_terminal_tab_title_and_status(state).status.message
     assert len(message) <= alerts.MAX_NOTIFICATION_CHARS

@@ -23,7 +23,7 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE, NOW)
 
 
 def add_draft(window, **fields):
-    window.state.drafts.get_or_add_draft(Draft("to-api", "api-box", "Hello", **fields))
+    window.state.dashboard.drafts.get_or_add_draft(Draft("to-api", "api-box", "Hello", **fields))
 
 
 @pytest.mark.parametrize(
@@ -33,7 +33,7 @@ def add_draft(window, **fields):
         (lambda w: setattr(w.state, "is_loading_machines", True), ["Loading"]),
         (lambda w: change(w.scene, registry=UNREADABLE), ["unreadable"]),
         (lambda w: (w.scene.put("api", "? make"), change(w.scene, registry=UNREADABLE)), ["1 asks", "unreadable"]),
-        (lambda w: make_read_only(w.state.add_machine(HOSTILE, Scene({})).client), [f"{SHOWN}: read-only"]),
+        (lambda w: make_read_only(w.state.dashboard.add_machine(HOSTILE, Scene({})).client), [f"{SHOWN}: read-only"]),
         (lambda w: setattr(w.state, "machines_not_shown", (HOSTILE,)), [f"{SHOWN} not shown"]),
         (lambda w: change(w.scene, mail={"operator-box": unread_summary(2)}), ["2 messages"]),
         (lambda w: add_draft(w, send_error="offline"), ["1 not sent"]),
@@ -51,5 +51,5 @@ async def test_banner_names_the_holder_of_a_stuck_lock():
     window = Window({})
     change(window.scene, lock=OTHER_MACHINE_LOCK._replace(holder=f"{HOSTILE} pid 9"))
     assert SHOWN in draw(StuckLockBanner, window.state)
-    banner = SimpleNamespace(_window_state=window.state, _available_width=200)
+    banner = SimpleNamespace(_machine_state=window.state, _available_width=200)
     assert all(SHOWN in text.plain for text in StuckLockBanner._format_stuck_lock(banner))

@@ -112,7 +112,7 @@ async def test_column_grows_for_a_long_worktree_name(comm_home):
     write_transcript(comm_home.parent / "home", "claude", "/worktrees/shop-wt-fix-the-tests", "ox")
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(120, 40)) as pilot:
-        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        opened = OpenDashboard(None, app.machine_state.client, app, pilot)
         await look_for(opened, "ox")
         await sees(opened, " shop/fix-the-tests  ox")
 
@@ -124,7 +124,7 @@ async def test_read_only_screens_show_everything_at_the_right_place_and_start_no
     )
     app = SotApp(FakeClient(fleet(role=EngineRole.READ_ONLY, read_only_reason="It is read-only")))
     async with app.run_test(size=(50, 20)) as pilot:
-        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        opened = OpenDashboard(None, app.machine_state.client, app, pilot)
         await look_for(opened, "ox")
         await sees(opened, "\n   [b]ox␛ here")
         await pilot.press("F")
@@ -141,7 +141,7 @@ async def test_resuming_a_conversation_that_is_open_in_another_terminal_asks_fir
     write_transcript(comm_home.parent / "home", "claude", "/p", "ox", session="one")
     app = SotApp(FakeClient(fleet(sessions={"x": Session("claude", "one", "/moved", pid=7, terminal="pts/3")})))
     async with app.run_test(size=(80, 24)) as pilot:
-        opened = OpenDashboard(None, app.window_state.client, app, pilot)
+        opened = OpenDashboard(None, app.machine_state.client, app, pilot)
         await look_for(opened, "ox")
         await opened.until(lambda: opened.widget_text("#letter-head") == "Claude Code · open now one\n/moved")
         await pilot.press("enter")
@@ -175,4 +175,4 @@ async def test_resume_says_that_an_agent_in_another_terminal_has_given_up_its_na
         await look_for(opened, "ox")
         await opened.pilot.press("enter")
         await opened.until(lambda: "Resumed" in opened.widget_text("#message"))
-        assert ". The other Api is now " in opened.app.window_state.last_outcome.message
+        assert ". The other Api is now " in opened.app.dashboard.last_outcome.message

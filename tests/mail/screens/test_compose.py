@@ -90,7 +90,7 @@ async def test_reply_is_filed_as_the_operator_and_confirmed(comm_home: Path) -> 
             "to": "anna",
             "msg": f"{head}\n{quote}main",
         }
-        assert opened.app.window_state.drafts.list_unsent() == []
+        assert opened.app.dashboard.drafts.list_unsent() == []
 
 
 async def test_empty_reply_leaves_no_draft(comm_home: Path) -> None:
@@ -102,13 +102,13 @@ async def test_empty_reply_leaves_no_draft(comm_home: Path) -> None:
         await opened.pilot.press("r")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press("escape")
-        assert opened.app.window_state.drafts.list_unsent() == []
+        assert opened.app.dashboard.drafts.list_unsent() == []
         # Two messages of one sender are answered by two drafts.
         for text in ("x", "y"):
             await opened.pilot.press("r", text, "escape")
             await wait_for_screen(opened, InboxScreen)
             await opened.pilot.press("j")
-        assert sorted(draft.text[-1] for draft in opened.app.window_state.drafts.list_unsent()) == ["x", "y"]
+        assert sorted(draft.text[-1] for draft in opened.app.dashboard.drafts.list_unsent()) == ["x", "y"]
 
 
 @pytest.mark.parametrize(
@@ -236,7 +236,7 @@ async def test_recipient_whose_agent_was_just_stopped_is_not_shown_as_online():
     row = ROWS["ws-myrepo-9f31"]._replace(phase="stopped", last_session=Session("claude", "s"))
     app = SotApp(FakeClient(fleet(rows={row.id: row})))
     async with app.run_test(size=(80, 24)):
-        await app.push_screen(dialog := make_compose_dialog_for_address(app.window_state, "MyRepo-box"))
+        await app.push_screen(dialog := make_compose_dialog_for_address(app.machine_state, "MyRepo-box"))
         assert "your message resumes it" in dialog._format_recipient_status().plain
 
 
@@ -262,8 +262,8 @@ async def test_message_is_sent_once_if_send_is_pressed_twice() -> None:
         answered.set()
         await pilot.pause()
         await pilot.pause()
-        assert app.window_state.last_outcome == CommandOutcome(succeeded=True, message="Delivered to @Docs-box")
-        assert app.window_state.drafts.list_unsent() == []
+        assert app.dashboard.last_outcome == CommandOutcome(succeeded=True, message="Delivered to @Docs-box")
+        assert app.dashboard.drafts.list_unsent() == []
 
 
 async def test_dialog_of_a_message_sent_under_another_dialog_closes_after_that_one():
@@ -273,7 +273,7 @@ async def test_dialog_of_a_message_sent_under_another_dialog_closes_after_that_o
 
     async def covered_meanwhile(command):
         if isinstance(command, SendMessage):
-            await app.push_screen(ConfirmDialog(app.window_state, "Quit?", (("Agents", "keep running"),), "Quit"))
+            await app.push_screen(ConfirmDialog(app.machine_state, "Quit?", (("Agents", "keep running"),), "Quit"))
         return await do(command)
 
     client.run_command = covered_meanwhile
@@ -293,9 +293,9 @@ async def test_text_written_while_a_message_is_being_sent_stays_a_draft() -> Non
     async with app.run_test(size=(80, 24)) as pilot:
         app.nav.select("Docs-box")
         await pilot.press("r", "h", "i")
-        draft = app.window_state.drafts.get("to:Docs-box")
+        draft = app.dashboard.drafts.get("to:Docs-box")
         assert draft is not None
-        assert app.window_state.drafts.list_unsent() == [], "what is being written is not yet among what is not sent"
+        assert app.dashboard.drafts.list_unsent() == [], "what is being written is not yet among what is not sent"
         do = client.run_command
 
         async def written_meanwhile(command: Command[CommandOutcome]) -> CommandOutcome:
@@ -306,9 +306,9 @@ async def test_text_written_while_a_message_is_being_sent_stays_a_draft() -> Non
         client.run_command = written_meanwhile  # type: ignore[assignment, method-assign]
         await pilot.press("ctrl+s")
         await pilot.pause()
-        assert app.window_state.last_outcome == CommandOutcome(succeeded=True, message="Delivered to @Docs-box")
+        assert app.dashboard.last_outcome == CommandOutcome(succeeded=True, message="Delivered to @Docs-box")
         await pilot.press("escape")
-        assert [one.text for one in app.window_state.drafts.list_unsent()] == ["hi and more"]
+        assert [one.text for one in app.dashboard.drafts.list_unsent()] == ["hi and more"]
 
 
 async def test_nothing_is_sent_if_the_registry_cannot_be_read(comm_home: Path) -> None:
@@ -366,7 +366,7 @@ async def test_read_only_dashboard_refuses_to_write_and_says_why(key: str) -> No
         await pilot.press(key)
         await pilot.pause()
         assert not isinstance(app.screen, ComposeScreen)
-        assert app.window_state.last_outcome == CommandOutcome(
+        assert app.dashboard.last_outcome == CommandOutcome(
             succeeded=False, message="this dashboard was opened read-only (--readonly)"
         )
         await pilot.press("m")
@@ -439,7 +439,7 @@ async def test_broadcast_that_was_never_attempted_goes_to_everyone_next_time() -
         await pilot.pause()
         await pilot.click("#confirm-yes")
         await pilot.pause()
-        assert [draft.send_error for draft in app.window_state.drafts.list_unsent()] == [refused]
+        assert [draft.send_error for draft in app.dashboard.drafts.list_unsent()] == [refused]
         await pilot.press("ctrl+s")
         await pilot.pause()
         await pilot.click("#confirm-yes")
@@ -473,8 +473,8 @@ async def test_draft_is_restored_if_the_dashboard_is_closed_while_it_is_written(
         await opened.until(lambda: opened.app.screen is opened.nav)
         await opened.until(lambda: opened.widget_text("#top").strip() == "Nobody needs you")
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: opened.app.window_state.client is not None)
-        assert opened.app.window_state.drafts.list_unsent() == []
+        await opened.until(lambda: opened.app.machine_state.client is not None)
+        assert opened.app.dashboard.drafts.list_unsent() == []
     assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["half a message"]
 
 
@@ -631,7 +631,7 @@ async def test_deleting_an_unsent_message_asks_first(comm_home: Path) -> None:
         assert "“xy”" in opened.screen_text()
         await opened.pilot.press("enter")
         await wait_for_screen(opened, DraftsScreen)
-        assert len(opened.app.window_state.drafts.list_unsent()) == 1
+        assert len(opened.app.dashboard.drafts.list_unsent()) == 1
         await opened.pilot.press("D")
         await wait_for_screen(opened, ConfirmDialog)
         await opened.pilot.click("#confirm-yes")

@@ -61,7 +61,7 @@ async def test_composed_message_goes_to_the_typed_address_and_is_kept_until_sent
     engine.show(engine.fleet._replace(registry_entries={**engine.fleet.registry_entries, **others}))
     monkeypatch.setattr(sanitized, "PASTE_LIMIT", 4)
     async with open_scene(engine, SIZE) as one:
-        window = one.app.window_state
+        window = one.app.machine_state
         screen = await show(one, compose.compose_new_message(window))
         assert "choose a recipient" in await send()
         await address("a")
@@ -112,7 +112,7 @@ async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted()
 
     engine = Engine()
     async with open_scene(engine, SIZE) as one:
-        window = one.app.window_state
+        window = one.app.machine_state
         screen = await show(one, DraftsScreen(window))
         assert "no drafts" in screen.explain_why_action_unavailable("delete")
 
@@ -139,7 +139,9 @@ async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted()
         assert isinstance(one.app.screen, AgentPicker)
         await cancel("")
 
-        broadcast = window.drafts.get_or_add_draft(Draft("all", text="to all", send_error="Not sent", to_all=True))
+        broadcast = window.dashboard.drafts.get_or_add_draft(
+            Draft("all", text="to all", send_error="Not sent", to_all=True)
+        )
         await select(broadcast)
         screen.action_send()
         await press(one)
@@ -151,7 +153,7 @@ async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted()
         await press(one)
         assert "nobody to write to" in one.widget_text("#compose-result")
         assert engine.commands_of_type(SendMessage) == engine.commands_of_type(SendBroadcast) == []
-        assert [window.drafts.get(draft.slot) for draft in (message, orphan)] == [message, orphan]
+        assert [window.dashboard.drafts.get(draft.slot) for draft in (message, orphan)] == [message, orphan]
         assert A not in orphan.recipients
 
 
@@ -165,13 +167,13 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         engine.answers[ReadInbox] = answer
         screen.action_reload()
         await one.until(lambda: not replies)
-        return window.last_outcome and window.last_outcome.message
+        return window.dashboard.last_outcome and window.dashboard.last_outcome.message
 
     engine = Engine()
     first, second = (inbox_message(line, "anna", f"text {line}", 0) for line in (1, 2))
     engine.answers |= {ReadInbox: MessagePage(ME), MarkMessageBatchRead: CommandOutcome(succeeded=False)}
     async with open_scene(engine, SIZE) as one:
-        window = one.app.window_state
+        window = one.app.machine_state
         screen = await show(one, mail.InboxScreen(window, ME))
         assert "No message is selected" in screen.explain_why_action_unavailable("copy")
         await load(MessagePage(ME, error="it is unreadable"))
@@ -190,7 +192,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         older = MessagePage(ME, error="older ones are unreadable")
         engine.answers[ReadInbox] = lambda command: asyncio.sleep(0, older if command.before else newest)
         screen.action_reload()
-        await one.until(lambda: screen.message_for_key("1") or window.last_outcome.message == older.error)
+        await one.until(lambda: screen.message_for_key("1") or window.dashboard.last_outcome.message == older.error)
 
         assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
         engine.fleet = engine.fleet._replace(role=EngineRole.VIEWER)
@@ -201,7 +203,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
         part = MailSearchResult((first, second), MailSearchPosition(("a",)), ("a is unreadable",))
         engine.answers[SearchMail] = lambda command: asyncio.sleep(0, MailSearchResult() if command.position else part)
         await show(one, mail_search.SentMessagesScreen(window, ME))
-        assert (window.last_outcome.message, "stopped at" in one.widget_text("#mail-title")) == (
+        assert (window.dashboard.last_outcome.message, "stopped at" in one.widget_text("#mail-title")) == (
             "a is unreadable",
             True,
         )
@@ -216,7 +218,7 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
     async def act(name):
         await screen.action_act(name)
         await press(one)
-        return window.last_outcome
+        return window.dashboard.last_outcome
 
     async def read_slowly(_command):
         await release.wait()
@@ -228,7 +230,7 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
     engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "../x", f"text{CLEAR}", 0), *long), 3)
     monkeypatch.setattr(editor, "edit_file", lambda *_: asyncio.sleep(0, ""))
     async with open_scene(engine, SIZE) as one:
-        window = one.app.window_state
+        window = one.app.machine_state
         screen = await show(one, mail.InboxScreen(window, ME))
         screen.refresh_on_clock_tick()
         for _ in range(2):
@@ -268,8 +270,8 @@ async def test_message_covered_by_another_screen_is_not_marked_as_opened():
     engine = Engine()
     engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "anna", "hello", 0),), 1)
     async with open_scene(engine, (70, 24)) as one:
-        await show(one, mail.InboxScreen(one.app.window_state, ME))
-        await show(one, DraftsScreen(one.app.window_state))
+        await show(one, mail.InboxScreen(one.app.machine_state, ME))
+        await show(one, DraftsScreen(one.app.machine_state))
         engine.moment += 60
         one.app._refresh_screens()
         await press(one)

@@ -215,8 +215,8 @@ async def test_search_stops_and_says_so_when_it_finds_too_much(monkeypatch: pyte
         await pilot.pause()
         assert len(client.commands_of_type(SearchMail)) == 1
         assert "stopped at 3; add words to narrow it down" in str(app.screen.query_one("#mail-title").render())
-        assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.message == "@x: only the newest 500 are shown"
+        assert app.dashboard.last_outcome is not None
+        assert app.dashboard.last_outcome.message == "@x: only the newest 500 are shown"
 
 
 # -- sent

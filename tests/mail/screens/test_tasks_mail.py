@@ -336,7 +336,7 @@ async def test_message_key_is_not_offered_without_a_message_and_says_so(comm_hom
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         for key, label in (("enter", "open"), ("r", "reply"), ("y", "copy"), ("o", "editor")):
-            opened.app.window_state.last_outcome = None
+            opened.app.dashboard.last_outcome = None
             assert f" {label}  " not in opened.widget_text("#keys")
             await opened.pilot.press(key)
             await opened.until(lambda: opened.widget_text("#message") == "No message is selected")

@@ -154,7 +154,7 @@ async def test_retried_unsent_message_is_refused_or_filed_and_removed_only_once_
         await (opened.pilot.press("u") if way == "keys" else opened.click_top_bar("not sent"))
         await wait_for_screen(opened, DraftsScreen)
         assert "FAILED -> @anna: no live session holds @anna" in opened.widget_text("#letter-head")
-        opened.app.window_state.last_outcome = None
+        opened.app.dashboard.last_outcome = None
         await opened.trigger_action(way, "ctrl+s", "send again")
         await opened.until(lambda: opened.widget_text("#message") == "FAILED -> @anna: no live session holds @anna")
         assert len(index(opened).line_keys) == 1

@@ -14,7 +14,7 @@ from textual.app import SuspendNotSupported
 from sot_tui.engine.client import CreateTempFileForEditor, EditorTempFile, MessageBody, ReadAndDeleteEditorFile
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens.mail import editor
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import FakeClient
 
 pytestmark = pytest.mark.guard
@@ -43,7 +43,7 @@ async def test_text_is_kept_and_the_reason_given_if_an_editor_step_fails(command
     client = FakeClient(Fleet())
     handler = signal.getsignal(signal.SIGQUIT)
     client.answers |= {CreateTempFileForEditor: file, ReadAndDeleteEditorFile: body}
-    result = await editor.edit_text(APP, WindowState(client, command), "mine")
+    result = await editor.edit_text(APP, DashboardState(client, command).local, "mine")
     assert (result[0], error in result[1], signal.getsignal(signal.SIGQUIT)) == (text, True, handler)
 
 

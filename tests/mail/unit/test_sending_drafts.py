@@ -28,7 +28,7 @@ from sot_tui.screens.mail import compose
 from sot_tui.screens.mail.drafts import Draft, make_draft_key_for_many_recipients
 from sot_tui.screens.prompts import recipients, sending
 from sot_tui.screens.text_box import attaching, recall
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import FakeClient, inbox_message
 from tests.support.screens.scenes import Scene
 
@@ -86,23 +86,23 @@ def engine(tmp_path, monkeypatch):
 
 @pytest.fixture
 def window(engine):
-    return WindowState(engine)
+    return DashboardState(engine).local
 
 
 def write_prompt(window, *keys, text="mine"):
-    draft = window.drafts.get_or_create_prompt_draft(keys or (A,))
+    draft = window.dashboard.drafts.get_or_create_prompt_draft(keys or (A,))
     draft.text = text
     return draft
 
 
 def write_message(window, text="mine"):
-    return window.drafts.get_or_add_draft(Draft("to:a-box", "a-box", text))
+    return window.dashboard.drafts.get_or_add_draft(Draft("to:a-box", "a-box", text))
 
 
 async def open_window(engine):
-    window = WindowState(engine)
-    await window.drafts.load_stored_drafts()
-    return window, window.drafts.list_unsent()
+    window = DashboardState(engine).local
+    await window.dashboard.drafts.load_stored_drafts()
+    return window, window.dashboard.drafts.list_unsent()
 
 
 # -- prompts -----------------------------------------------------------------------------------------------------------
@@ -112,14 +112,18 @@ async def test_prompt_is_kept_only_for_the_agent_that_refused_it(engine, window)
     engine.refusing = {B}
     draft = write_prompt(window, A, B)
     finish = await engine.hold(SendPrompt, sending.start_sending_draft(window, draft))
-    assert (engine.stored, window.drafts.list_unsent()) == (["mine"], [])
+    assert (engine.stored, window.dashboard.drafts.list_unsent()) == (["mine"], [])
     assert not await finish()
     _, (stored,) = await open_window(engine)
-    assert (stored.recipients, "it broke" in stored.send_error, window.drafts.list_unsent()) == ((B,), True, [draft])
+    assert (stored.recipients, "it broke" in stored.send_error, window.dashboard.drafts.list_unsent()) == (
+        (B,),
+        True,
+        [draft],
+    )
     engine.refusing = set()
     engine.answers[SendPrompt] = SendPromptResult(succeeded=True)
     assert await sending.start_sending_draft(window, draft)
-    assert (engine.prompted, engine.stored, window.last_outcome.message[:6]) == ([A, B], [], "Queued")
+    assert (engine.prompted, engine.stored, window.dashboard.last_outcome.message[:6]) == ([A, B], [], "Queued")
     assert await recall.load_recent_prompts() == ("mine",)
 
 
@@ -160,7 +164,7 @@ async def test_retried_prompt_keeps_its_id_unless_the_text_or_draft_differs(engi
     draft = write_prompt(window)
     for draft.text in ("mine", "mine", "edited"):
         await sending.start_sending_draft(window, draft)
-    await window.drafts.delete(draft)
+    await window.dashboard.drafts.delete(draft)
     await sending.start_sending_draft(window, write_prompt(window))
     first, retry, *others = (command.id for command in engine.commands_of_type(SendPrompt))
     assert (first == retry, first in others) == (True, False)
@@ -186,13 +190,13 @@ async def test_draft_of_a_prompt_says_that_the_engine_was_lost(engine, window):
 async def test_closing_the_window_finishes_sending_and_saves_the_other_drafts(engine, window):
     write_prompt(window, B, text="unfinished")
     sending.start_sending_draft(window, write_prompt(window))
-    await window.save_before_exit()
+    await window.dashboard.save_before_exit()
     assert (engine.prompted, engine.stored) == ([A], ["unfinished"])
 
 
 async def test_late_reply_that_confirms_a_prompt_drops_only_that_agent_from_the_draft(engine, window):
     async def learn(command, machine=""):
-        await sending.update_drafts_after_late_success(window.drafts, machine, command)
+        await sending.update_drafts_after_late_success(window.dashboard.drafts, machine, command)
         return draft.recipients
 
     engine.answers[SendPrompt] = SendPromptResult(succeeded=False)
@@ -209,9 +213,9 @@ async def test_late_reply_that_confirms_a_prompt_drops_only_that_agent_from_the_
 
 async def test_prompt_draft_lookup_ignores_other_agents_messages_and_edits(window):
     write_prompt(window, B)
-    window.drafts.get_or_add_draft(Draft("all", text="a broadcast", to_all=True, recipients=(A,)))
-    window.drafts.get_or_create_queued_prompt_edit("id", A, "queued").text = "an edit"
-    assert window.drafts.get_or_create_prompt_draft((A,)).text == ""
+    window.dashboard.drafts.get_or_add_draft(Draft("all", text="a broadcast", to_all=True, recipients=(A,)))
+    window.dashboard.drafts.get_or_create_queued_prompt_edit("id", A, "queued").text = "an edit"
+    assert window.dashboard.drafts.get_or_create_prompt_draft((A,)).text == ""
 
 
 async def test_prompt_follows_a_restarted_agent_and_a_message_stays_a_message(engine, window):
@@ -231,9 +235,9 @@ async def test_prompt_follows_a_restarted_agent_and_a_message_stays_a_message(en
 
 @pytest.mark.parametrize("refusing", [set(), {SaveDraft}])
 async def test_draft_given_to_another_agent_is_removed_only_once_the_new_one_is_saved(engine, window, refusing):
-    await window.drafts.save(draft := write_message(window))
+    await window.dashboard.drafts.save(draft := write_message(window))
     engine.refusing = refusing
-    assert ((await window.drafts.convert_to_prompt(draft, B)).text, engine.stored) == ("mine", ["mine"])
+    assert ((await window.dashboard.drafts.convert_to_prompt(draft, B)).text, engine.stored) == ("mine", ["mine"])
 
 
 # -- messages ----------------------------------------------------------------------------------------------------------
@@ -243,18 +247,18 @@ async def test_failed_message_is_kept_even_if_it_is_only_the_quote(engine, windo
     engine.refusing = {SendMessage}
     draft = write_message(window)
     draft.prefill = draft.text
-    assert not await window.drafts.send_draft(draft)
+    assert not await window.dashboard.drafts.send_draft(draft)
     assert (engine.stored, "it broke" in draft.send_error) == (["mine"], True)
     engine.refusing = set()
-    assert (await window.drafts.send_draft(draft), engine.stored) == (True, [])
+    assert (await window.dashboard.drafts.send_draft(draft), engine.stored) == (True, [])
     draft.prefill = ""
-    await window.drafts.save(draft)
+    await window.dashboard.drafts.save(draft)
     assert engine.stored == []
 
 
 async def test_message_edited_or_resent_while_sending_goes_once_and_the_edit_is_kept(engine, window):
-    finish = await engine.hold(SendMessage, window.drafts.send_draft(draft := write_message(window)))
-    assert not await window.drafts.send_draft(draft)
+    finish = await engine.hold(SendMessage, window.dashboard.drafts.send_draft(draft := write_message(window)))
+    assert not await window.dashboard.drafts.send_draft(draft)
     draft.text = "more"
     await finish()
     assert (len(engine.commands_of_type(SendMessage)), engine.stored) == (1, ["more"])
@@ -264,7 +268,7 @@ async def test_retry_of_a_message_goes_only_to_the_recipients_that_missed_it(eng
     handles = ("a-box", "b-box", "@atlas/c-box")
     draft = Draft(make_draft_key_for_many_recipients(handles), text="mine", to_all=True, recipients=handles)
     engine.refusing = {"b-box"}
-    assert not await window.drafts.send_draft(window.drafts.get_or_add_draft(draft))
+    assert not await window.dashboard.drafts.send_draft(window.dashboard.drafts.get_or_add_draft(draft))
     assert (draft.recipients, "not connected" in draft.send_error) == (handles[1:], True)
 
 
@@ -273,7 +277,7 @@ def test_quote_shows_that_the_original_has_control_characters_or_is_cut(window):
     quote = compose.quote_message(replace(message, at="\x1b[2J"))
     assert ("\x1b" in quote, "> […]" in quote) == (False, True)
     compose.make_dialog_quoting_agent_question(window, "anna", "Which?\x1b[2J")
-    assert "\x1b" not in window.drafts.get("to:anna").text
+    assert "\x1b" not in window.dashboard.drafts.get("to:anna").text
 
 
 # -- several windows ---------------------------------------------------------------------------------------------------
@@ -282,27 +286,29 @@ def test_quote_shows_that_the_original_has_control_characters_or_is_cut(window):
 @pytest.mark.parametrize("is_prompt", [False, True])
 async def test_draft_sent_by_another_window_is_sent_again_only_on_request(engine, window, is_prompt):
     async def send():
-        return await (sending.start_sending_draft(window, draft) if is_prompt else window.drafts.send_draft(draft))
+        return await (
+            sending.start_sending_draft(window, draft) if is_prompt else window.dashboard.drafts.send_draft(draft)
+        )
 
-    await window.drafts.save(draft := write_prompt(window) if is_prompt else write_message(window))
+    await window.dashboard.drafts.save(draft := write_prompt(window) if is_prompt else write_message(window))
     engine.drafts.clear()
     assert (await send(), await send()) == (False, True)
 
 
 async def test_both_versions_of_a_draft_edited_in_two_windows_are_kept(engine, window):
-    await window.drafts.save(first := write_message(window))
+    await window.dashboard.drafts.save(first := write_message(window))
     other, (second,) = await open_window(engine)
-    third = WindowState(engine)
+    third = DashboardState(engine).local
     first.text = "first"
     second.text = "second"
     await other.drafts.save(second)
-    await window.drafts.save(first)
-    await third.drafts.save(write_message(third, "third"))
+    await window.dashboard.drafts.save(first)
+    await third.dashboard.drafts.save(write_message(third, "third"))
     assert engine.stored == ["first", "second", "third"]
 
 
 async def test_failed_draft_save_keeps_the_old_copy_and_is_retried(engine, window):
-    await window.drafts.save(write_message(window))
+    await window.dashboard.drafts.save(write_message(window))
     other, (draft,) = await open_window(engine)
     draft.text = "edited"
     engine.refusing = {SaveDraft}
@@ -315,40 +321,40 @@ async def test_failed_draft_save_keeps_the_old_copy_and_is_retried(engine, windo
 
 @pytest.mark.parametrize("state", ["deleted", "stored", "open", "edited", "unreadable"])
 async def test_reload_drops_a_draft_only_if_it_was_certainly_deleted(engine, window, state):
-    await window.drafts.save(draft := write_message(window))
+    await window.dashboard.drafts.save(draft := write_message(window))
     draft.is_editing = state == "open"
     draft.text = "edited" if state == "edited" else draft.text
     if state != "stored":
         engine.drafts.clear()
     if state == "unreadable":
         engine.answers[LoadDrafts] = SavedDraftList(errors=("it broke",))
-        assert not await window.drafts.was_sent_or_deleted_elsewhere(draft)
+        assert not await window.dashboard.drafts.was_sent_or_deleted_elsewhere(draft)
         assert (await open_window(engine))[0].last_outcome.message == "it broke"
-    await window.drafts.load_stored_drafts(reload=True)
-    assert window.drafts.list_unsent() == [draft] * (state not in {"deleted", "open"})
-    assert (window.drafts.get(draft.slot) is None) == (state == "deleted")
+    await window.dashboard.drafts.load_stored_drafts(reload=True)
+    assert window.dashboard.drafts.list_unsent() == [draft] * (state not in {"deleted", "open"})
+    assert (window.dashboard.drafts.get(draft.slot) is None) == (state == "deleted")
 
 
 async def test_deleted_draft_does_not_return_and_a_newer_one_stays(engine, window):
-    await window.drafts.save(old := write_message(window))
+    await window.dashboard.drafts.save(old := write_message(window))
     engine.answers[LoadDrafts] = SavedDraftList(tuple(engine.drafts.values()))
-    finish = await engine.hold(DeleteDraft, window.drafts.delete(old))
-    await window.drafts.load_stored_drafts(reload=True)
+    finish = await engine.hold(DeleteDraft, window.dashboard.drafts.delete(old))
+    await window.dashboard.drafts.load_stored_drafts(reload=True)
     await finish()
-    assert window.drafts.list_unsent() == []
-    await window.drafts.save(write_message(window, " "))
-    await window.drafts.delete(old)
-    assert (window.drafts.get(old.slot).text, engine.stored) == (" ", [])
+    assert window.dashboard.drafts.list_unsent() == []
+    await window.dashboard.drafts.save(write_message(window, " "))
+    await window.dashboard.drafts.delete(old)
+    assert (window.dashboard.drafts.get(old.slot).text, engine.stored) == (" ", [])
 
 
 async def test_only_unsent_prompts_are_loaded_from_another_machine_and_they_are_escaped(window):
     remote = FakeClient(Fleet(host="atlas"))
     remote.drafts = {slot: SavedDraft(slot, "../x", "text\x1b[2J") for slot in ("to:api", f"{UNSENT_PROMPT}1")}
-    window.add_machine("atlas", remote)
-    await window.drafts.load_stored_drafts(machine="atlas")
-    assert [(draft.is_prompt, draft.to, draft.text.isprintable()) for draft in window.drafts.list_unsent()] == [
-        (True, "", True)
-    ]
+    window.dashboard.add_machine("atlas", remote)
+    await window.dashboard.drafts.load_stored_drafts(machine="atlas")
+    assert [
+        (draft.is_prompt, draft.to, draft.text.isprintable()) for draft in window.dashboard.drafts.list_unsent()
+    ] == [(True, "", True)]
 
 
 class ThreadedEngine(Engine):
@@ -363,7 +369,7 @@ class ThreadedEngine(Engine):
 
 async def test_saved_message_is_sent_once_if_send_is_pressed_twice_at_once():
     engine = ThreadedEngine()
-    window = WindowState(engine)
-    await window.drafts.save(draft := write_message(window))
-    await asyncio.gather(window.drafts.send_draft(draft), window.drafts.send_draft(draft))
+    window = DashboardState(engine).local
+    await window.dashboard.drafts.save(draft := write_message(window))
+    await asyncio.gather(window.dashboard.drafts.send_draft(draft), window.dashboard.drafts.send_draft(draft))
     assert len(engine.commands_of_type(SendMessage)) == 1

@@ -27,7 +27,7 @@ async def see(opened, text):
 
 async def wait_for_cause(opened, name, cause):
     def has_cause():
-        line = opened.app.window_state.find_agent_list_entry(name)
+        line = opened.app.machine_state.find_agent_list_entry(name)
         return line and line.task_status and line.task_status.cause is cause and not line.mark.accepted
 
     await opened.until(has_cause)

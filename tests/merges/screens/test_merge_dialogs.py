@@ -26,7 +26,7 @@ from sot_tui.screens.merges.file_choice import FileChoice
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.merges.target_picker import TargetBranchPicker
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.scenes import open_scene
@@ -52,7 +52,7 @@ async def open_plan(item):
     scene.viewers.clear()
     scene.answers[PreviewMerges] = MergePreviews((item,))
     async with open_scene(scene, (80, 24)) as one:
-        await one.app.push_screen(dialog := MergeDialog(one.app.window_state, AGENT))
+        await one.app.push_screen(dialog := MergeDialog(one.app.machine_state, AGENT))
         await settle(one)
         yield one, scene, dialog
 
@@ -163,12 +163,12 @@ async def test_queue_dialog_keys_act_on_the_selected_merge_even_as_the_queue_mov
     scene = MergeScene()
     scene.viewers.clear()
     async with open_scene(scene, (80, 24)) as one:
-        await one.app.push_screen(dialog := MergeQueueDialog(one.app.window_state))
+        await one.app.push_screen(dialog := MergeQueueDialog(one.app.machine_state))
         assert dialog.explain_why_action_unavailable("end") == "The merge queue is empty"
         scene.show_running_queue(NOW)
         update(search={"name": HOSTILE, "text": HOSTILE, "branch": HOSTILE})
         await one.until(lambda: "test_totals.py" in one.screen_text())
-        picker = TargetBranchPicker(one.app.window_state, [])
+        picker = TargetBranchPicker(one.app.machine_state, [])
         spans = (*dialog._paint_merge(" search", 80, selected=True), *picker._paint_branch(HOSTILE, 80, selected=True))
         assert "\x1b" not in one.widget_text("#merges-rule") + "".join(span.text for span in spans)
         assert all(dialog.explain_why_action_unavailable(name) for name in ("undo", "delete", "merge"))
@@ -189,7 +189,7 @@ async def test_queue_dialog_keys_act_on_the_selected_merge_even_as_the_queue_mov
 def test_other_work_that_is_already_queued_is_not_offered(monkeypatch):
     scene = MergeScene()
     scene.show_running_queue(NOW)
-    window = WindowState(scene)
+    window = DashboardState(scene).local
     passed = [window.find_agent_list_entry(f"row:shop-wt-{name}").agent for name in ("ledger", "search")]
     monkeypatch.setattr(plan_dialog, "list_passed_tasks", lambda *_: passed)
     assert MergeDialog(window, AGENT)._list_others_that_passed() == ["row:shop-wt-ledger"]

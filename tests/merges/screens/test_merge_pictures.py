@@ -31,7 +31,7 @@ async def test_merge_picture(name, size, svg, txt):
     async with open_scene(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
         one.nav.select("shop-wt-coupons-box")
         if name == "several":
-            one.app.window_state.marked.update(f"row:shop-wt-{agent}" for agent in NAMES)
+            one.app.dashboard.marked.update(f"row:shop-wt-{agent}" for agent in NAMES)
         first, _, then = keys.partition("|")
         await press(one, *first.split())
         if then:

@@ -22,7 +22,7 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens.merges import follow_up, opening, progress_text
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
 
@@ -38,7 +38,7 @@ def open_window(*merges, peers=()):
     scene = Scene(dict.fromkeys("abcde", "+ Done"))
     scene.make_peers(*peers)
     scene.show(scene.fleet._replace(merges={merge.id: merge for merge in merges}))
-    return scene, WindowState(scene)
+    return scene, DashboardState(scene).local
 
 
 def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
@@ -132,7 +132,7 @@ def test_merge_key_opens_no_new_plan_for_work_that_is_queued_or_has_a_pull_reque
     agent = SimpleNamespace(id="row:b", pull_request=request, decision=None)
     for is_blocked, dialog in ((False, "PullRequestDialog"), (True, "MergeDialog")):
         assert open_for(SimpleNamespace(agent=agent, machine="", identity="row:b", is_blocked=is_blocked)) == dialog
-    window.marked.add("row:b")
+    window.dashboard.marked.add("row:b")
     assert open_for(window.find_agent_list_entry("row:b")) == "MergeDialog"
     opened[-1][1](None)
-    assert window.marked == {"row:b"}
+    assert window.dashboard.marked == {"row:b"}

@@ -42,7 +42,7 @@ WARNING = AttachmentReport(succeeded=True, message="There is no such file")
 
 
 async def open_box(one, text="", key=A):
-    await one.nav.prompt_bar.open(write_prompt(one.app.window_state, key, text=text))
+    await one.nav.prompt_bar.open(write_prompt(one.app.machine_state, key, text=text))
     await press(one)
     return one.nav.query_one(prompt_box.PromptBox)
 
@@ -97,7 +97,7 @@ async def test_prompt_warning_or_failure_is_shown_and_keeps_what_the_user_typed(
         if meanwhile:
             await meanwhile()
         release.set()
-        await one.until(lambda: not one.app.window_state.drafts.send_tasks)
+        await one.until(lambda: not one.app.dashboard.drafts.send_tasks)
         return box.draft and box.draft.text
 
     engine = Engine()
@@ -113,7 +113,7 @@ async def test_prompt_warning_or_failure_is_shown_and_keeps_what_the_user_typed(
         release = engine.held[CheckAttachments] = asyncio.Event()
         box.run_edit_or_submit_action("send")
         await one.pilot.pause()
-        box.open(write_prompt(one.app.window_state, B, text="unfinished"))
+        box.open(write_prompt(one.app.machine_state, B, text="unfinished"))
         assert box.field.warning == ""
         release.set()
         await press(one)
@@ -129,7 +129,7 @@ async def test_prompt_warning_or_failure_is_shown_and_keeps_what_the_user_typed(
         engine.answers[SendPrompt] = SendPromptResult(succeeded=False)
         assert await send("reopened") == "reopened"
         assert await send("typed since", lambda: press(one, "j")) is None
-        assert await send("covered", lambda: one.app.window_state.open("drafts")) is None
+        assert await send("covered", lambda: one.app.machine_state.open("drafts")) is None
 
 
 async def test_recall_and_completion_insert_only_what_the_user_picks():
@@ -225,7 +225,7 @@ async def test_changing_a_queued_prompt_in_the_dialog_loses_nothing_and_does_not
 
     engine = Engine()
     async with open_scene(engine, SIZE) as one:
-        window = one.app.window_state
+        window = one.app.machine_state
         await one.app.push_screen(dialog := PromptQueueDialog(window, window.find_agent_list_entry(A)))
         box = dialog.query_one(prompt_box.PromptBox)
         assert "Nothing is queued" in dialog.explain_why_action_unavailable("edit")
@@ -236,7 +236,7 @@ async def test_changing_a_queued_prompt_in_the_dialog_loses_nothing_and_does_not
         await press(one, "y", "ctrl+t", "escape", "delete")
         one.app.screen.dismiss(0)
         await press(one, "enter")
-        assert one.app.window_state.last_outcome.succeeded
+        assert one.app.dashboard.last_outcome.succeeded
         assert one.app.clipboard == box.field.text == "first␛[2J"
         await press(one, "enter")
         assert [engine.commands_of_type(kind) for kind in (RemovePrompt, ReschedulePrompt, EditPrompt)] == [[]] * 3

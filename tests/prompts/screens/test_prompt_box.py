@@ -165,7 +165,7 @@ async def test_draft_sent_while_the_drafts_are_loading_does_not_come_back():
     async with open_scene(SlowToLoad(IDLE)) as one:
         await press(one, "r", *"go", "escape")
         loaded = one.engine.loaded = asyncio.Event()
-        loading = asyncio.create_task(one.app.window_state.drafts.load_stored_drafts(reload=True))
+        loading = asyncio.create_task(one.app.dashboard.drafts.load_stored_drafts(reload=True))
         await press(one, "r", "enter")
         loaded.set()
         await loading

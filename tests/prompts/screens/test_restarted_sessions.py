@@ -32,7 +32,7 @@ async def show(one, *sessions, joined=None):
 
 
 def pinned(one):
-    return [key for key, line in one.app.window_state.agents_on_this_machine.entries.items() if line.mark.pinned]
+    return [key for key, line in one.app.machine_state.agents_on_this_machine.entries.items() if line.mark.pinned]
 
 
 @pytest.mark.parametrize("change", [{"pid": 5000}, {"id": "cccc"}], ids=["restarted", "cleared"])
@@ -102,7 +102,7 @@ async def test_answering_names_only_the_setup_step_that_is_missing(step, advice)
         one.nav.select(make_conversation_key(ASKING))
         await press(one, "1")
         expected = f"Answer in its own terminal (tmux 2:notes). {advice}"
-        assert one.app.window_state.last_outcome.message == expected
+        assert one.app.dashboard.last_outcome.message == expected
 
 
 def test_setup_and_restart_are_no_longer_named_once_each_is_done():

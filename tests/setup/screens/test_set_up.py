@@ -35,7 +35,7 @@ def claude():
 
 
 async def answer(opened, key, *keys):
-    opened.app.window_state.home = get_current_comm_home()
+    opened.app.dashboard.home = get_current_comm_home()
     await opened.pilot.press(key)
     await opened.until(lambda: opened.widget_text("#confirm-lines"))
     assert "…" not in opened.widget_text("#confirm-lines").partition("Saves")[0]
@@ -47,14 +47,14 @@ async def answer(opened, key, *keys):
 @pytest.mark.parametrize(("who", "piece"), [({}, "#known"), ({"a": "o"}, "#message")])
 async def test_setup_is_offered_once_and_moves_nothing(who, piece):
     async with open_scene(who, (50, 20)) as opened:
-        desk = opened.app.window_state
+        desk = opened.app.machine_state
         was = opened.nav.query_one("#cockpit").region
         await set_up.offer_missing_setup(desk, get_current_comm_home())
         await opened.until(lambda: "Press H for other terminals, P for phone alerts" in opened.widget_text(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
-        desk.setup_hints = {}
+        desk.dashboard.setup_hints = {}
         await set_up.offer_missing_setup(desk, get_current_comm_home())
-        assert not desk.setup_hints
+        assert not desk.dashboard.setup_hints
 
 
 async def test_accepted_hooks_match_those_of_the_command_and_broken_settings_are_kept(claude):
@@ -76,7 +76,7 @@ async def test_preview_of_four_agents_fits_the_smallest_window():
     for name in (".claude", ".codex", ".gemini", ".copilot"):
         (Path.home() / name).mkdir()
     async with open_scene({}, (50, 20)) as opened:
-        opened.app.window_state.home = get_current_comm_home()
+        opened.app.dashboard.home = get_current_comm_home()
         await opened.pilot.press("H")
         await opened.until(lambda: "Undo" in opened.screen_text())
         shown = " ".join(opened.screen_text().replace("│", " ").split())
@@ -93,13 +93,13 @@ async def test_offer_comes_at_every_start_while_the_plugin_has_another_version(c
         elsewhere.setenv("PATH", str(Path.home()), prepend=":")
         assert setup.main(["--yes"]) == 0
     async with open_scene({}, (80, 24)) as opened:
-        desk = opened.app.window_state
+        desk = opened.app.machine_state
         for _ in range(2):
-            desk.setup_hints = {}
+            desk.dashboard.setup_hints = {}
             await set_up.offer_missing_setup(desk, get_current_comm_home())
-            assert desk.setup_hint_text == "Press H to update the Claude Code plugin"
+            assert desk.dashboard.setup_hint_text == "Press H to update the Claude Code plugin"
         await answer(opened, "H", "right", "enter")
-        assert not desk.setup_hints
+        assert not desk.dashboard.setup_hints
     assert str(link) not in (claude / "skills/sot-tui/hooks/bridge.ts").read_text()
 
 
@@ -127,9 +127,9 @@ async def test_running_engine_and_hooks_use_the_topic_once_pushes_are_accepted(c
         )
         await opened.until(lambda: "Hello" in topic.bodies[-1], "the engine's own push")
         assert topic.requests[-1].path == topic.requests[0].path + "z"
-        opened.app.window_state.last_outcome = None
-        await set_up.offer_missing_setup(opened.app.window_state, opened.home)
-        assert not opened.app.window_state.setup_hints
+        opened.app.dashboard.last_outcome = None
+        await set_up.offer_missing_setup(opened.app.machine_state, opened.home)
+        assert not opened.app.dashboard.setup_hints
 
 
 @pytest.mark.parametrize("name", ["STEWARD_NTFY_DISABLED", "STEWARD_NTFY_URL_FILE", "SOT_WORKSPACE_ID"])

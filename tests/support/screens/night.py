@@ -131,7 +131,7 @@ async def open_night(size, *, spread=False):
     local = Night([task for task in TASKS if task not in remote], projects.get if spread else lambda _: "shop")
     async with open_scene(local, size) as opened:
         if remote:
-            opened.app.window_state.add_machine("atlas", Night(remote, projects.get))
+            opened.app.dashboard.add_machine("atlas", Night(remote, projects.get))
             opened.app.post_fleet_changed()
             await press(opened)
         yield opened

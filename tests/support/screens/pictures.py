@@ -94,7 +94,7 @@ async def assert_snapshot_when(condition, pilot, svg, txt):
 
     A slow machine has had a periodic refresh by then, so one is forced on every machine.
     """
-    dashboard = OpenDashboard(None, pilot.app.window_state.client, pilot.app, pilot)
+    dashboard = OpenDashboard(None, pilot.app.machine_state.client, pilot.app, pilot)
     await dashboard.until(lambda: condition(dashboard.screen_text()))
     pilot.app._refresh_screens()
     await pilot.pause()

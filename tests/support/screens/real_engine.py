@@ -92,7 +92,7 @@ class OpenDashboard(NamedTuple):
 
     def id_of(self, handle: str) -> str:
         """Return the id of a listed agent, given its address or id."""
-        return self.app.window_state.find_agent_list_entry(handle).identity
+        return self.app.machine_state.find_agent_list_entry(handle).identity
 
     def line_of(self, handle: str) -> str:
         """Return the rendered text of an agent's line in the list."""

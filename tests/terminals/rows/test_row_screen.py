@@ -253,7 +253,7 @@ async def test_dragged_selection_is_copied_without_trailing_blanks(comm_home: Pa
         await pilot.hover(view, offset=(4, 1))
         await pilot.mouse_up(view, offset=(4, 1))
         await one.opened.until(lambda: one.opened.app.clipboard == "漢 two\nthree", "it is copied")
-        assert "Copied 11 characters" in one.opened.app.window_state.last_outcome.message
+        assert "Copied 11 characters" in one.opened.app.dashboard.last_outcome.message
 
 
 async def test_ended_row_shows_its_last_screen_its_end_and_the_way_back(comm_home: Path) -> None:

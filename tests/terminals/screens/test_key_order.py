@@ -166,7 +166,7 @@ def keys_of(**said):
 
 async def test_default_keys_go_to_the_agent_if_the_dashboards_keys_are_changed_or_empty():
     async with open_scene(TWO) as one:
-        one.app.window_state.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
+        one.app.dashboard.keys, _ = keys_of(leave_key="Ctrl-G", second_leave_key="", next_need_key="")
         await burst(one, f"\r{F12}{BRACKET}\x1b[20~")
         assert "^g back to the list" in one.widget_text("#keys")
         await burst(one, "\x07j")

@@ -22,7 +22,7 @@ SIZE = (80, 24)
 
 async def test_yes_that_may_be_part_of_stray_text_confirms_nothing(monkeypatch):
     async with open_scene({}, SIZE) as one:
-        state = one.app.window_state
+        state = one.app.machine_state
         confirmed = []
         timers = []
         dialog = ConfirmDialog(state, "End it?", (("Ends", "The agent"),), Dangerous("End"))
@@ -41,7 +41,7 @@ async def test_yes_that_may_be_part_of_stray_text_confirms_nothing(monkeypatch):
             async def type_at(seconds, text, *, wait=True):
                 for character in text:
                     event = Key(character, character)
-                    state.typed_at = event.time = button.shown_at + seconds
+                    state.dashboard.typed_at = event.time = button.shown_at + seconds
                     dialog.observe_key_before_dispatch(event)
                     if character == "y":
                         await dialog.action_act("confirm")
@@ -65,7 +65,7 @@ async def test_yes_that_may_be_part_of_stray_text_confirms_nothing(monkeypatch):
 
 async def test_hand_over_happens_once_even_if_chosen_too_soon_empty_or_twice():
     async with open_scene({"api": "o"}, SIZE) as one:
-        state = one.app.window_state
+        state = one.app.machine_state
         plan = commands.HandOverPlan(("codex",), "Go\x1b on", "/notes.md")
         dialog = HandOverDialog(state, state.find_agent_list_entry("api-box"), plan, ("default", "work"))
         released = hold_replies(one, commands.HandOverWork, commands.CommandOutcome(succeeded=True))
@@ -92,7 +92,7 @@ async def test_hand_over_happens_once_even_if_chosen_too_soon_empty_or_twice():
 async def test_project_commands_are_not_approved_unless_fully_visible_and_saved():
     async with open_scene({}, SIZE) as one:
         question = ProjectQuestion("/src/shop", ProjectRecipe(), ProjectRecipe(setup="make\x1b[2K\n" * 30))
-        dialog = ProjectDialog(one.app.window_state, question)
+        dialog = ProjectDialog(one.app.machine_state, question)
         one.engine.answers[commands.AnswerProjectQuestion] = commands.CommandOutcome.failure("the disk is full")
         async with showing(one, dialog) as results:
             assert dialog.focused.id == "project-back"
@@ -107,7 +107,7 @@ async def test_project_commands_are_not_approved_unless_fully_visible_and_saved(
 
 async def test_cancelled_or_unavailable_setup_writes_and_sends_nothing():
     async with open_scene({}, SIZE) as one:
-        state = one.app.window_state
+        state = one.app.machine_state
         answers = one.engine.answers
         answers[commands.PreviewPushSetup] = commands.PushSetupPreview(unavailable="The address is set elsewhere")
         await set_up.confirm_push_setup(one.app, state)

@@ -46,7 +46,7 @@ async def test_theme_picker_previews_each_theme_readably_and_only_enter_keeps_on
     scene = Scene({"a": "o"})
     scene.viewers["a"] = terminal("".join(f"\x1b[{code}m¤" for code in (*range(30, 38), *range(90, 98))))
     async with open_scene(scene, (80, 20)) as one:
-        one.app.window_state.marks_file = file
+        one.app.dashboard.marks_file = file
         seen = set()
         await press(one, "T", "g")
         for _ in one.app.available_themes:
@@ -66,7 +66,7 @@ async def test_theme_picker_previews_each_theme_readably_and_only_enter_keeps_on
 
 async def test_name_note_and_pin_are_shown_found_and_kept_beside_those_of_another_window(file):
     async with open_scene({"a": "o", "b": "o"}) as one:
-        one.app.window_state.marks_file = file
+        one.app.dashboard.marks_file = file
         assert not file.update_preferences("row:a", {"note": "from there", "colour": "of a later version"})
         await press(one, "j", "N", *"[b]x", "tab", *"#ux", "enter", "p")
         assert one.lines.line_keys[0] == "row:b"
@@ -74,7 +74,7 @@ async def test_name_note_and_pin_are_shown_found_and_kept_beside_those_of_anothe
         assert "[b]x  #ux" in one.widget_text("#card")
         await press(one, "slash", *"#ux")
         assert list(one.lines.line_keys) == ["row:b"]
-        await one.until(lambda: one.app.window_state.marks.get_agent_annotations("row:a").note)
+        await one.until(lambda: one.app.dashboard.marks.get_agent_annotations("row:a").note)
     assert file.read().get_agent_annotations("row:b") == AgentAnnotations("[b]x", "#ux", pinned=True)
     assert file.read().get_saved_preference("colour", "row:a") == "of a later version"
 
@@ -84,7 +84,7 @@ async def test_damaged_marks_file_is_kept_and_reported(file):
     cut = Path(file.path).read_bytes()[:-3]
     Path(file.path).write_bytes(cut)
     async with open_scene({"a": "o"}) as one:
-        one.app.window_state.marks_file = file
+        one.app.dashboard.marks_file = file
         await press(one, "p")
         await one.until(lambda: "Not saved" in one.widget_text("#message"))
     assert Path(file.path).read_bytes() == cut
@@ -92,7 +92,7 @@ async def test_damaged_marks_file_is_kept_and_reported(file):
 
 async def test_read_only_window_creates_no_theme_file(file):
     async with open_scene({"a": "o"}) as one:
-        one.app.window_state.marks_file = file
+        one.app.dashboard.marks_file = file
         one.engine.show(one.fleet._replace(role=EngineRole.READ_ONLY, read_only_reason="Read-only"))
         await press(one, "T", "j", "enter")
         assert one.app.theme == "sot-light"

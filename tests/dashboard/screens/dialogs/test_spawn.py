@@ -72,7 +72,7 @@ def form(opened: OpenDashboard) -> StartAgentDialog:
 
 
 def left(opened: OpenDashboard) -> StartAgentForm | None:
-    return opened.app.window_state.form
+    return opened.app.dashboard.form
 
 
 async def until_open(opened: OpenDashboard) -> None:
@@ -115,7 +115,7 @@ async def test_form_filled_by_keys_starts_a_terminal_and_selects_it(comm_home: P
         row = await until_started(opened)
         assert opened.fleet.rows[row].root == str(folder)
         await opened.until(lambda: opened.fleet.rows[row].phase == "ready")
-        assert opened.app.window_state.last_outcome.message == f"Started Api in {folder}"
+        assert opened.app.dashboard.last_outcome.message == f"Started Api in {folder}"
 
 
 async def test_form_filled_by_clicks_starts_a_terminal(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -154,7 +154,7 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
             assert opened.app.focused.id == f"spawn-{field}"
 
         await opened.until(lambda: opened.engine.rows)
-        opened.app.window_state.form = StartAgentForm(str(folder), "command", command=SHELL)
+        opened.app.dashboard.form = StartAgentForm(str(folder), "command", command=SHELL)
         await opened.pilot.press("n", "ctrl+s")
         await until_started(opened)
         assert left(opened) == StartAgentForm(agent="command")
@@ -173,7 +173,7 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
         assert form(opened).query_one("#spawn-folder").value == str(tree)
         await opened.pilot.press("tab", "enter", *"cat", "ctrl+s")
         await until_started(opened, tree.name)
-        assert opened.app.window_state.last_outcome.message == f"Started Api/fix-login in {tree}"
+        assert opened.app.dashboard.last_outcome.message == f"Started Api/fix-login in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
         assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
 
@@ -187,7 +187,7 @@ async def test_worktree_base_is_shown_and_completed_and_its_warnings_appear(keys
         opened.engine.answers[CreateRow] = StartRowResult(
             succeeded=True, message="", row="a", base="main", warnings=("could not fetch",)
         )
-        opened.app.window_state.form = StartAgentForm("/src/a", where="worktree", task="x")
+        opened.app.dashboard.form = StartAgentForm("/src/a", where="worktree", task="x")
         await press(opened, "n")
         await opened.until(lambda: "worktree from main" in opened.screen_text(), "the default base")
         await press(opened, *["tab"] * 5)
@@ -255,7 +255,7 @@ async def test_where_is_unmarked_until_the_folder_is_known_and_a_new_worktree_na
 
     async with open_scene({name: "o"}) as opened:
         opened.engine.answers[ListFolders] = listed
-        opened.app.window_state.form = StartAgentForm(f"/src/{name}")
+        opened.app.dashboard.form = StartAgentForm(f"/src/{name}")
         opened.nav.select(f"{name}-box")
         await opened.pilot.press("n")
         await opened.until(lambda: "Claude Code · now · your usual permissions" in opened.screen_text())
@@ -302,11 +302,11 @@ async def test_task_starts_the_same_agent_and_arguments_in_a_folder_whose_agent_
     program.chmod(0o755)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.until(lambda: opened.engine.rows)
-        opened.app.window_state.form = StartAgentForm(str(folder), "pi")
+        opened.app.dashboard.form = StartAgentForm(str(folder), "pi")
         await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
         first = await until_started(opened)
         await opened.until(lambda: describe_how_program_ended(opened.fleet.rows[first]), "it has ended")
-        opened.app.window_state.form = None  # as in a new window
+        opened.app.dashboard.form = None  # as in a new window
         await opened.pilot.press("n")
         await opened.until(lambda: "--model 'a b'" in opened.screen_text(), "the remembered arguments")
         assert "● this folder" in opened.widget_text("#spawn-where")
@@ -367,7 +367,7 @@ async def test_incomplete_form_says_what_is_missing_and_starts_nothing(filled, f
     client.answers[ListFolders] = FolderSuggestions(project="/a")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        app.window_state.form = filled
+        app.dashboard.form = filled
         await pilot.press("n", "ctrl+s")
         assert (str(app.screen.query_one("#spawn-result").content), app.focused.id) == (words, f"spawn-{field}")
         assert not client.commands_of_type(CreateRow)
@@ -389,7 +389,7 @@ async def test_field_that_a_refusal_is_about_gets_focus(code: str, filled: Start
     client.answers[CreateRow] = StartRowResult(succeeded=False, message="no", code=code)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        app.window_state.form = filled
+        app.dashboard.form = filled
         await pilot.press("n")
         app.screen.query_one("#spawn-task").focus()
         await pilot.press("ctrl+s")
@@ -526,8 +526,8 @@ async def test_task_field_has_focus_when_the_form_opens_and_its_text_is_kept() -
         task = app.screen.query_one("#spawn-task", TextArea)
         assert app.focused is task
         await pilot.press(*"hi")
-        assert app.window_state.form is not None
-        assert app.window_state.form.task == "hi"
+        assert app.dashboard.form is not None
+        assert app.dashboard.form.task == "hi"
 
 
 @pytest.mark.parametrize("typed", [False, True], ids=["suggested", "typed"])
@@ -568,7 +568,7 @@ async def test_long_paste_is_taken_whole_or_not_at_all(chars, kept):
         await pilot.press("n")
         await app.screen.query_one("#spawn-task").paste(("x" * 999 + "\n") * (chars // 1000))
         await pilot.pause()
-        assert len(app.window_state.form.task) == kept
+        assert len(app.dashboard.form.task) == kept
         await pilot.press(*["ctrl+s"] * bool(kept))
         assert ("at most 100,000" if kept else "Not pasted") in str(app.screen.query_one("#spawn-result").content)
         assert not client.commands_of_type(CreateRow)

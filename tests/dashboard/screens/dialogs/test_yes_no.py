@@ -82,7 +82,7 @@ async def test_buttons_name_the_rebound_keys():
 async def test_long_confirmation_scrolls_and_keeps_its_buttons_in_a_small_window():
     async with open_scene({"api": "o"}, (50, 20)) as one:
         lines = tuple(("", f"item {number}.") for number in range(20))
-        await one.app.push_screen(ConfirmDialog(one.app.window_state, "Do it?", lines, "Do"))
+        await one.app.push_screen(ConfirmDialog(one.app.machine_state, "Do it?", lines, "Do"))
         await one.until(lambda: "Yes, do (y)" in one.screen_text() and "↓ more" in one.screen_text())
         assert "item 19." not in one.screen_text()
         await press(one, "pagedown")
@@ -135,7 +135,7 @@ async def test_key_of_the_third_button_is_guarded_like_y():
 async def test_button_takes_its_key_from_its_label_and_the_old_key_still_works(dialog, verbs, buttons, key, choice):
     async with open_scene({"api": "o"}, (80, 24)) as one:
         choices = []
-        await one.app.push_screen(dialog(one.app.window_state, "Well?", (("a", "b"),), *verbs), choices.append)
+        await one.app.push_screen(dialog(one.app.machine_state, "Well?", (("a", "b"),), *verbs), choices.append)
         await one.until(lambda: buttons in " ".join(one.screen_text().split()))
         await press(one, key)
         await one.until(lambda: choices == [choice])

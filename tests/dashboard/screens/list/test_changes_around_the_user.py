@@ -48,4 +48,4 @@ async def test_main_screen_hides_and_misdirects_nothing_as_things_change_around_
         await nav.action_act("run_again")
         await press(opened)
         assert not [command for command in scene.commands if command.needs_write_access()]
-        assert (app.screen, app.window_state.last_outcome.message) == (nav, "it is read-only")
+        assert (app.screen, app.dashboard.last_outcome.message) == (nav, "it is read-only")

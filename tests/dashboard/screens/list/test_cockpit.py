@@ -47,7 +47,7 @@ async def test_picture_in(theme, svg, txt):
 @SIZES
 async def test_eleven_needs_among_forty_agents_take_at_most_two_keys_each_and_no_scrolling(size):
     async with open_scene(MANY_AGENTS, size) as one:
-        desk = one.app.window_state
+        desk = one.app.machine_state
         counts = []
         for left in range(11, 0, -1):
             assert desk.agents_on_this_machine.needs == left

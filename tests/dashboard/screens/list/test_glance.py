@@ -134,9 +134,9 @@ async def test_partly_delivered_broadcast_is_not_a_failure_and_says_how_to_reach
         await pilot.press("b", *"hello", "ctrl+s")
         await pilot.pause()
         await pilot.click("#confirm-yes")
-        while app.window_state.last_outcome is None:
+        while app.dashboard.last_outcome is None:
             await pilot.pause(0.02)
-        said = app.window_state.last_outcome
+        said = app.dashboard.last_outcome
         assert said is not None
         assert said.succeeded
         assert said.message == "Delivered to 8 of 9 agents. Press u for those it did not reach."

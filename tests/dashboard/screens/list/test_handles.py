@@ -156,7 +156,7 @@ async def test_copy_says_why_a_name_that_is_not_an_address_cannot_be_copied(comm
 
     registry.update_registry(home, change, registry.RegistryLockTimeout.RULED)
     async with dashboard(comm_home) as opened:
-        await opened.until(lambda: opened.app.window_state.fleet.operator and handles(opened), "the join")
+        await opened.until(lambda: opened.app.machine_state.fleet.operator and handles(opened), "the join")
         opened.nav.select("x; rm -rf ~")
         await opened.pilot.press("y")
         await opened.until(lambda: opened.widget_text("#message") == "That is not a valid address")

@@ -25,7 +25,7 @@ async def test_key_line_fits_every_width_with_whole_hints_and_the_help(monkeypat
     async with open_scene(door(**PARTS | {"options": tuple("abcdefghi")}), (200, 40)) as one:
         line = one.nav.query_one(KeyHintLine)
         await one.until(lambda: "tick" in one.widget_text("#keys"))
-        one.app.window_state.ticks.toggle(one.nav.pane.shown_question.question, "1")
+        one.app.dashboard.ticks.toggle(one.nav.pane.shown_question.question, "1")
         one.nav.update_key_hint_line()
         whole_hints = set(one.widget_text("#keys").split("  "))
         assert "enter submit" in whole_hints

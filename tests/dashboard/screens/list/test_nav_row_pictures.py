@@ -44,7 +44,7 @@ async def select(pilot: Pilot[None], key: str) -> None:
 
 def fill(pilot: Pilot[None], filled: StartAgentForm) -> None:
     assert isinstance(pilot.app, SotApp)
-    pilot.app.window_state.form = filled
+    pilot.app.dashboard.form = filled
 
 
 @pytest.fixture(autouse=True)

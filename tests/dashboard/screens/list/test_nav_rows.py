@@ -164,10 +164,10 @@ async def test_action_says_why_it_cannot_apply_to_a_line():
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         for key, pressed, words in REFUSALS:
-            app.window_state.last_outcome = None
+            app.dashboard.last_outcome = None
             app.nav.select(key)
             await pilot.press(pressed)
-            assert (app.window_state.last_outcome.message, app.screen) == (words, app.nav)
+            assert (app.dashboard.last_outcome.message, app.screen) == (words, app.nav)
         assert not client.commands_of_type(AnswerDialog)
 
 
@@ -180,8 +180,8 @@ async def test_nothing_is_typed_and_the_reason_is_given_if_no_dialog_could_be_re
         await pilot.pause()
         await select(pilot, "MyRepo-box")
         await pilot.press("1")
-        assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.message == "Claude Code in MyRepo: its screen shows no dialog"
+        assert app.dashboard.last_outcome is not None
+        assert app.dashboard.last_outcome.message == "Claude Code in MyRepo: its screen shows no dialog"
         assert not client.commands_of_type(AnswerDialog)
 
 
@@ -219,7 +219,7 @@ async def test_run_again_reports_a_missing_command_and_asks_nothing() -> None:
         await pilot.pause()
         await select(pilot, "row:ws-paper-52")
         await pilot.press("a")
-        assert app.window_state.last_outcome is not None
-        assert app.window_state.last_outcome.message == "Codex in Paper: codex not found (searched: /bin)"
+        assert app.dashboard.last_outcome is not None
+        assert app.dashboard.last_outcome.message == "Codex in Paper: codex not found (searched: /bin)"
         assert isinstance(app.screen, AgentListScreen)
         assert not client.commands_of_type(ResumeRow)

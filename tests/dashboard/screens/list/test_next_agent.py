@@ -71,7 +71,7 @@ def test_next_reaches_every_agent_that_needs_the_user_in_any_list_order():
 
 async def proposed_folder(opened):
     await press(opened, "n")
-    folder = opened.app.window_state.form.folder
+    folder = opened.app.dashboard.form.folder
     assert opened.widget_text("#spawn-title") == f"Start an agent in {folder.rpartition('/')[2]}"
     await press(opened, "escape")
     return folder

@@ -289,7 +289,7 @@ async def test_each_screen_shows_its_content_and_leads_back(
             await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
         assert opened.lines.selected_key == "busy"
-        assert opened.app.window_state.drafts.list_unsent() == [], "nothing was written, so nothing is kept"
+        assert opened.app.dashboard.drafts.list_unsent() == [], "nothing was written, so nothing is kept"
 
 
 async def test_palette_runs_what_is_clicked_using_only_the_mouse(comm_home: Path) -> None:

@@ -58,7 +58,7 @@ async def test_lines_are_not_cut_on_a_wide_screen():
 
 async def test_custom_name_takes_the_place_of_the_title():
     async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
-        opened.app.window_state.update_agent_marks(make_conversation_key(DAY[3]), name="The big spring sale of 2027")
+        opened.app.machine_state.update_agent_marks(make_conversation_key(DAY[3]), name="The big spring sale of 2027")
         await opened.until(lambda: "○ docs The big spring sale of 2027" in text_of(opened))
 
 

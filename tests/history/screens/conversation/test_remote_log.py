@@ -187,12 +187,12 @@ async def test_view_reports_an_unusable_page_and_stops_asking(log, reply, shown)
 async def test_path_of_a_log_on_another_machine_is_never_opened_here():
     window = Window(Scene({}), atlas=Night([("tax", "Tax", "+ Done.", "")]))
     line = window.entry("shop-wt-tax")
-    atlas = window.state.machines["atlas"].client
-    transcript = values.transcript_for_agent(window.state, line)
+    atlas = window.state.dashboard.machines["atlas"].client
+    transcript = values.transcript_for_agent(window.state.dashboard, line)
     assert transcript.remote_client is atlas
     assert "missing" not in str(ConversationDocument(transcript, OPTIONS).render_frame())
     change(atlas, sessions={key: one._replace(agent="unknown") for key, one in atlas.fleet.sessions.items()})
-    assert values.transcript_for_agent(window.state, window.entry("shop-wt-tax")) is None
+    assert values.transcript_for_agent(window.state.dashboard, window.entry("shop-wt-tax")) is None
 
 
 @pytest.mark.parametrize(("known", "error"), [("new", remote_log.PageNotReadyError), ("old", OSError)])

@@ -74,7 +74,7 @@ async def dashboard(shown, *keys, size=(120, 40), terminal=b"", theme="sot-dark"
         client.viewers[ROW.id] = FakeViewer(terminal)
 
     async with open_fleet(size, shown, *keys, theme=theme, prepare_client=lay_out) as pilot:
-        yield Dashboard(None, pilot.app.window_state.client, pilot.app, pilot)
+        yield Dashboard(None, pilot.app.machine_state.client, pilot.app, pilot)
 
 
 async def test_conversation_of_a_selected_session_in_another_terminal_is_followed(log):

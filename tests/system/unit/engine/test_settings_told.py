@@ -9,7 +9,8 @@ from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.service import Engine
-from sot_tui.screens.window_state import WindowState
+from sot_tui.screens.widgets.status_message import choose_status_message
+from sot_tui.screens.window_state import DashboardState
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -34,7 +35,7 @@ async def test_each_of_several_wrong_keys_is_reported_once(comm_home: Path) -> N
         for words in WRONG.values():
             assert len([line for line in told if words in line]) == 1, told
             assert len([fault for fault in stand if words in fault]) == 1, stand
-        said = WindowState(engine, "vi").current_status_message(in_list=True)
+        said = choose_status_message(DashboardState(engine, "vi").local, in_list=True)
         assert said is not None
         assert said.message.endswith("2 more: e lists them")
 
@@ -42,7 +43,7 @@ async def test_each_of_several_wrong_keys_is_reported_once(comm_home: Path) -> N
 async def test_single_wrong_key_is_reported_alone(comm_home: Path) -> None:
     settings("colour = 1\n")
     async with Engine(CommHome(str(comm_home)), os.environ) as engine:
-        said = WindowState(engine, "vi").current_status_message(in_list=True)
+        said = choose_status_message(DashboardState(engine, "vi").local, in_list=True)
         assert said is not None
         assert said.message.startswith("settings: ")
         assert said.message.endswith("the key 'colour' is not known (line 1)")
