@@ -35,7 +35,7 @@ from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
 from sot_tui.engine.limits import continuing as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.merges import commands as merge_commands, send_back, unblocking
 from sot_tui.engine.notify import services as notifications
 from sot_tui.engine.planned import commands as planned_commands, stay_awake
@@ -283,7 +283,7 @@ class Engine:
                 self.core.apply_event(event)
         self.core.apply_event(role)
         hosts = self.fleet.is_host
-        self.core.get(create_mail_service).read_only = self.core.get(open_window_store).read_only = not hosts
+        self.core.get(create_mail_service).read_only = self.core.get(open_user_store).read_only = not hosts
         self._start_due_services()
         if hosts:
             self._services.start("log", self._write_event_log_forever)

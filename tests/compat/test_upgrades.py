@@ -18,7 +18,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
 from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.executors import GrowingThreadPool
-from sot_tui.engine.mail.user_store import WindowStateStore
+from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.row import Row
@@ -42,7 +42,7 @@ def kinds(home):
     """Return a writer and a reader for each kind of file."""
     env = os.environ
     state = paths.tui_state_folder(os.environ)
-    desk = WindowStateStore(home, state)
+    desk = UserMailStore(home, state)
     rows = TerminalRecordStore(home, env, "box")
     paths.make_folder(home.disk, run_folder.run_folder_path(state, "r"))
 

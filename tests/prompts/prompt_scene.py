@@ -11,7 +11,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import SessionUsage
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.prompts import dispatcher
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.sessions.session_watch import create_session_watcher
@@ -139,7 +139,7 @@ class PromptScene:
 
     @property
     def drafts(self):
-        return self.core.get(open_window_store).load_drafts().drafts
+        return self.core.get(open_user_store).load_drafts().drafts
 
 
 def make_prompt(name="next", **fields):

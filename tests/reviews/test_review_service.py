@@ -10,7 +10,7 @@ from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import AnswerProjectQuestion, ReadDiff, ReadProjectQuestion
 from sot_tui.engine.git import status
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.reviews import commands, service as reviews
 from sot_tui.fleet.values import EngineRole
 from sot_tui.work.changes import GitSnapshot
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.guard
 
 
 async def test_comments_of_a_removed_worktree_are_deleted_only_once_they_are_a_draft(core, folder):
-    save_draft = core.provide(open_window_store, Mock()).save_draft
+    save_draft = core.provide(open_user_store, Mock()).save_draft
     service = reviews.ReviewService(core)
     store = ReviewStore(os.environ, folder)
     store.save_comment(ReviewComment("1", text="Unsent"))

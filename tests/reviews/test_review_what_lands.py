@@ -10,7 +10,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.git.status import ChangedFile
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import LoadDrafts, LoadReview, ReadDiff, ReadFileLinesForDiff, SaveReviewComment
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service import Engine
 from sot_tui.work import diff
 from sot_tui.work.changes import GitSnapshot
@@ -237,7 +237,7 @@ async def test_comments_stay_if_their_draft_cannot_be_saved(comm_home, repo):
     store = leave_comments(worktree(repo, "a"))
     git(repo, "worktree", "remove", store.folder)
     async with Engine(CommHome(str(comm_home)), {**os.environ, "SOT_SELF_HOST": HOST}) as engine:
-        engine.core.get(open_window_store).save_draft = lambda _: "No space left on device"
+        engine.core.get(open_user_store).save_draft = lambda _: "No space left on device"
         assert "No space left" in (await engine.run_command(LoadReview(store.folder))).error
     assert len(store.load_comments().comments) == 2
 

@@ -12,7 +12,7 @@ from sot_tui.comm import mounts
 from sot_tui.comm.home import ensure_comm_home
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import FleetFieldsUpdated, ServiceFailed
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.fleet import former_names, snoozes
 from sot_tui.wire import topology
@@ -30,7 +30,7 @@ class MailFolderInitializer:
         self._core = core
         self._home = core.home
         self._environ = core.environ
-        self._store = core.get(open_window_store)
+        self._store = core.get(open_user_store)
         self._initialized = core.home_ready
         self._tick_s = core.options.tick_s
 

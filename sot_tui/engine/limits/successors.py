@@ -30,7 +30,7 @@ from sot_tui.engine.limits.hand_over_journal import (
     HandOver,
     HandOverJournal,
 )
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals import launch
@@ -288,7 +288,7 @@ class HandOverService:
         text = queues.read_text(hand_over.prompt_id) or hand_over.prompt
         if text != hand_over.suggested_prompt:
             draft = SavedDraft(UNSENT_PROMPT + hand_over.prompt_id, "", text, "Prompt for a hand-over", reason)
-            save = partial(self._core.get(open_window_store).save_draft, draft)
+            save = partial(self._core.get(open_user_store).save_draft, draft)
             if error := await self._core.run_in_thread("storage", save):
                 raise RefusedError(error)
         await queues.withdraw(hand_over.prompt_id)

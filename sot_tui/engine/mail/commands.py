@@ -13,7 +13,7 @@ from sot_tui.engine.command_types import mail
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
 
@@ -78,7 +78,7 @@ async def _read_message(context: CommandContext, command: mail.ReadMessage) -> m
 @command_handler(mail.SearchMail, rescan=False)
 async def _search_mail(context: CommandContext, command: mail.SearchMail) -> mail.MailSearchResult:
     return await context.core.run_in_thread(
-        "search", search.search_next_mail_chunk, context.home, context.get(open_window_store), command
+        "search", search.search_next_mail_chunk, context.home, context.get(open_user_store), command
     )
 
 
@@ -92,23 +92,23 @@ async def _advance_inbox_cursor(context: CommandContext, command: mail.MarkMessa
 @command_handler(mail.MarkMessageOpened)
 async def _mark_message_opened(context: CommandContext, command: mail.MarkMessageOpened) -> CommandOutcome:
     return await _save_mail_state_in_thread(
-        context, partial(context.get(open_window_store).mark_message_opened, command.message)
+        context, partial(context.get(open_user_store).mark_message_opened, command.message)
     )
 
 
 @command_handler(mail.LoadDrafts, rescan=False)
 async def _load_drafts(context: CommandContext, _command: mail.LoadDrafts) -> mail.SavedDraftList:
-    return await context.core.run_in_thread("storage", context.get(open_window_store).load_drafts)
+    return await context.core.run_in_thread("storage", context.get(open_user_store).load_drafts)
 
 
 @command_handler(mail.SaveDraft, rescan=False)
 async def _save_draft(context: CommandContext, command: mail.SaveDraft) -> CommandOutcome:
-    return await _save_mail_state_in_thread(context, partial(context.get(open_window_store).save_draft, command.draft))
+    return await _save_mail_state_in_thread(context, partial(context.get(open_user_store).save_draft, command.draft))
 
 
 @command_handler(mail.DeleteDraft, rescan=False)
 async def _delete_draft(context: CommandContext, command: mail.DeleteDraft) -> CommandOutcome:
-    return await _save_mail_state_in_thread(context, partial(context.get(open_window_store).delete_draft, command.slot))
+    return await _save_mail_state_in_thread(context, partial(context.get(open_user_store).delete_draft, command.slot))
 
 
 @command_handler(mail.CreateTempFileForEditor, rescan=False)
@@ -117,7 +117,7 @@ async def _write_editor_file(context: CommandContext, command: mail.CreateTempFi
     if message is not None:
         return await context.core.run_in_thread("storage", context.get(create_mail_service).write_editor_file, message)
     return await context.core.run_in_thread(
-        "storage", context.get(open_window_store).create_editor_file, command.text.encode("utf-8", "replace")
+        "storage", context.get(open_user_store).create_editor_file, command.text.encode("utf-8", "replace")
     )
 
 
@@ -126,7 +126,7 @@ async def _read_and_remove_editor_file(
     context: CommandContext, command: mail.ReadAndDeleteEditorFile
 ) -> mail.MessageBody:
     return await context.core.run_in_thread(
-        "storage", context.get(open_window_store).read_and_remove_editor_file, command.path
+        "storage", context.get(open_user_store).read_and_remove_editor_file, command.path
     )
 
 

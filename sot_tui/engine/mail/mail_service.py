@@ -29,7 +29,7 @@ from sot_tui.engine.client import (
     ReadInbox,
 )
 from sot_tui.engine.mail import operator
-from sot_tui.engine.mail.user_store import WindowStateStore, open_window_store
+from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import InboxSummary, MailCountStatus
@@ -49,7 +49,7 @@ BROADCAST_TARGET = "--broadcast"
 class MailService:
     """Counts, reads and sends messages in one mail folder (comm home) on behalf of the user."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str], store: WindowStateStore) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], store: UserMailStore) -> None:
         self._home = home
         self._environ = environ
         self._store = store
@@ -290,10 +290,10 @@ def _find_stale_unopened_flags(
 
 
 def create_mail_service(core: EngineCore) -> MailService:
-    return MailService(core.home, core.environ, core.get(open_window_store))
+    return MailService(core.home, core.environ, core.get(open_user_store))
 
 
-def parse_message(store: WindowStateStore, inbox: str, number: int, line: bytes, *, read: bool) -> InboxMessage:
+def parse_message(store: UserMailStore, inbox: str, number: int, line: bytes, *, read: bool) -> InboxMessage:
     """Parse line `number` of an inbox into a message for display."""
     frame = frames.parse_inbox_line(line)
     line_hash = cursor.compute_line_checksum(line)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.engine.mail.user_store import WindowStateStore
+    from sot_tui.engine.mail.user_store import UserMailStore
 
 PART_BYTES = 1 << 20
 """Approximate bytes scanned per call: a few milliseconds of CPU, or tens if every line is a hit."""
@@ -29,7 +29,7 @@ MAX_HITS_PER_INBOX = 500
 _INBOX_SUFFIX = ".jsonl"
 
 
-def search_next_mail_chunk(home: CommHome, store: WindowStateStore, command: SearchMail) -> MailSearchResult:
+def search_next_mail_chunk(home: CommHome, store: UserMailStore, command: SearchMail) -> MailSearchResult:
     """Scan the next chunk of the inboxes, and return its hits and the position at which to continue."""
     position = command.position
     if position is None:

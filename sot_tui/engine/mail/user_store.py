@@ -45,7 +45,7 @@ _FILE_BYTES = 1 << 23
 _EDITOR_FILE_NAME = "message.txt"
 
 
-class WindowStateStore:
+class UserMailStore:
     """Stores the user's drafts, which messages they have opened, and temporary files for an external editor.
 
     Methods block, and may be called from any thread.
@@ -400,6 +400,6 @@ def _parse_draft(fields: dict[str, Any]) -> SavedDraft:
     return decode_stored(SavedDraft, fields)
 
 
-def open_window_store(core: EngineCore) -> WindowStateStore:
-    """Make the engine's store. Use it as `core.get(open_window_store)`."""
-    return WindowStateStore(core.home, paths.tui_state_folder(core.environ))
+def open_user_store(core: EngineCore) -> UserMailStore:
+    """Make the engine's store. Use it as `core.get(open_user_store)`."""
+    return UserMailStore(core.home, paths.tui_state_folder(core.environ))

@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.features import add_service
 from sot_tui.engine.limits.hand_over_journal import HandOverJournal
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.prompts import keyboard
 from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
@@ -95,7 +95,7 @@ class PromptDispatcher:
         self._clock = core.home.clock
         self._work = core.pool.run
         self._sessions = core.get(create_session_watcher)
-        self._drafts = core.get(open_window_store)
+        self._drafts = core.get(open_user_store)
         self._terminals = core.get(TerminalServices)
         self._hand_overs = core.get(HandOverJournal)
         self._queues = PromptQueueStore(core)

@@ -17,7 +17,7 @@ from sot_tui.engine.core import SHUTDOWN_SECS, EngineCore
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.work import checkout
 from sot_tui.work.reviews.comments import format_comments
@@ -46,7 +46,7 @@ class ReviewService:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._git = core.get(GitStatusService)
-        self._drafts = core.get(open_window_store)
+        self._drafts = core.get(open_user_store)
         self._readers = {writes: ReviewDiffReader(core.environ, writes=writes) for writes in (False, True)}
         self._store_thread = GrowingThreadPool("reviews", 1)
         self._ending_lock = asyncio.Lock()

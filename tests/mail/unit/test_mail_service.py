@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
 from sot_tui.engine.mail import commands as mail_commands, operator, search
 from sot_tui.engine.mail.mail_service import MailService, create_mail_service
-from sot_tui.engine.mail.user_store import WindowStateStore
+from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.fleet.values import Agent, EngineRole, InboxSummary, PendingAgentRequest
 
 __all__ = ["mail_commands"]  # importing it registers its handlers
@@ -37,7 +37,7 @@ LONG_AGO = "2001-01-01T00:00:00Z"
 
 @pytest.fixture
 def store(mail, tmp_path):
-    return WindowStateStore(mail.home, f"{tmp_path}/tui")
+    return UserMailStore(mail.home, f"{tmp_path}/tui")
 
 
 @pytest.fixture

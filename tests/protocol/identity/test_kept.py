@@ -13,7 +13,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import SavedDraft
-from sot_tui.engine.mail.user_store import WindowStateStore
+from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
@@ -79,8 +79,8 @@ async def test_drafts_and_marks_follow_a_moved_comm_home(comm_home: Path, linked
     aside = {"a": AgentStateWhenSnoozed("done", "", 0, "")}
     waits = {"me": (unopened_mail.UnopenedMessage(2, "1-1", ""),)}
     for home, text in ((old, "before"), (new, "since")):
-        WindowStateStore(home, state).save_draft(SavedDraft("a", "a", text))
-    Path(WindowStateStore(old, state).folder, "opened").write_text("me 1 1-1\n")
+        UserMailStore(home, state).save_draft(SavedDraft("a", "a", text))
+    Path(UserMailStore(old, state).folder, "opened").write_text("me 1 1-1\n")
     snoozes.write_snoozes(old, os.environ, aside)
     unopened_mail.write_unopened_messages(old, state, waits)
     assert findings("left behind") == [], "a second comm home keeps what is its own"
@@ -92,7 +92,7 @@ async def test_drafts_and_marks_follow_a_moved_comm_home(comm_home: Path, linked
         assert said["step"] in await told_at_start(new)
         await (await asyncio.create_subprocess_shell(said["step"])).wait()
     assert await told_at_start(new) == ""
-    store = WindowStateStore(new, state)
+    store = UserMailStore(new, state)
     assert sorted(draft.text for draft in store.load_drafts().drafts) == ["before", "since"]
     assert store.is_message_opened("me", 1, "1-1")
     assert (snoozes.read_snoozes(new, os.environ).by_handle, unopened_mail.read_unopened_messages(new, state)) == (

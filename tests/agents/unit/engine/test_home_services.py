@@ -13,7 +13,7 @@ from sot_tui.engine.client import LockRecoveryStatus
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.comm.initializer import MailFolderInitializer
 from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
-from sot_tui.engine.mail.user_store import open_window_store
+from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.fleet.values import EngineRole
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry
 from tests.support.state_scene import make_fleet, running, scene
@@ -88,6 +88,6 @@ def test_drafts_that_cannot_follow_a_moved_comm_home_are_reported(scene):
     def fail():
         raise OSError("read-only")
 
-    core = scene.make_core(make_fleet(), {open_window_store: SimpleNamespace(migrate_from_old_paths=fail)})
+    core = scene.make_core(make_fleet(), {open_user_store: SimpleNamespace(migrate_from_old_paths=fail)})
     (event,) = MailFolderInitializer(core).recover_after_folder_move()
     assert "stay where they are" in event.message

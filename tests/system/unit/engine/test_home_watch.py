@@ -15,7 +15,7 @@ from sot_tui.engine.comm import home_watch
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.mail.mail_service import MailService
-from sot_tui.engine.mail.user_store import WindowStateStore
+from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from tests.support.polling import eventually
 
@@ -84,7 +84,7 @@ def test_each_mailbox_gets_its_turn_without_an_event():
 
 
 def test_mailbox_that_is_not_due_is_counted_only_if_it_has_no_count_yet(home, tmp_path):
-    room = MailService(home, os.environ, WindowStateStore(home, str(tmp_path)))
+    room = MailService(home, os.environ, UserMailStore(home, str(tmp_path)))
     assert room.count_mail_in_changed_inboxes(["a", "../b"], ()).keys() == {"a"}
     inbox.append_lines(home, "a", frames.encode_frame("b", "a", "b", "hello", "2026-05-29T18:04:00Z"))
     assert not room.count_mail_in_changed_inboxes(["a"], ())

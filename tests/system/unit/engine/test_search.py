@@ -10,7 +10,7 @@ import pytest
 from sot_tui.comm import cursor, frames
 from sot_tui.engine.client import HEAD_CHARS, InboxMessage, MessageKind, SearchMail
 from sot_tui.engine.mail import search
-from sot_tui.engine.mail.user_store import WindowStateStore
+from sot_tui.engine.mail.user_store import UserMailStore
 from tests.support.mailbox import TS, mail_home
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def said(sender: str, to: str, text: str, repo: str = "r") -> bytes:
 def searched(
     home: CommHome, words: str = "", sender: str = "", owner: str = ""
 ) -> tuple[list[InboxMessage], list[str], int]:
-    store = WindowStateStore(home, f"{home.path}-state")
+    store = UserMailStore(home, f"{home.path}-state")
     found: list[InboxMessage] = []
     notes: list[str] = []
     command = SearchMail(tuple(words.split()), sender, owner)

@@ -16,7 +16,7 @@ from sot_tui.base import json_file
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.engine.mail import user_store
-from sot_tui.engine.mail.user_store import WindowStateStore
+from sot_tui.engine.mail.user_store import UserMailStore
 from tests.prompts.prompt_scene import FillingDisk
 from tests.protocol.faults.disks import Crash, CrashingDisk, FailingDisk, record_steps
 from tests.support.fake_system import EPOCH, FakeMachine, JumpingClock
@@ -31,8 +31,8 @@ PLAIN_DRAFT = SavedDraft("to:api", "api", "my words")
 MESSAGE = inbox_message(1, "anna", "hello", 0)
 
 
-def store(folder: Path, home: CommHome | None = None) -> WindowStateStore:
-    return WindowStateStore(home or CommHome(str(folder / "comm")), str(folder / "state" / "sot" / "tui"))
+def store(folder: Path, home: CommHome | None = None) -> UserMailStore:
+    return UserMailStore(home or CommHome(str(folder / "comm")), str(folder / "state" / "sot" / "tui"))
 
 
 def entries(folder: Path) -> list[Path]:
@@ -94,7 +94,7 @@ def test_garbage_in_the_marks_file_spoils_neither_good_lines_nor_new_ones(tmp_pa
 @pytest.fixture
 def open_store(tmp_path):
     machine = FakeMachine()
-    return lambda home="comm": WindowStateStore(
+    return lambda home="comm": UserMailStore(
         CommHome(f"{tmp_path}/{home}", FillingDisk(), procs=machine.start()), f"{tmp_path}/tui"
     )
 
