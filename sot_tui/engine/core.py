@@ -145,9 +145,9 @@ class EngineCore:
         finally:
             unsubscribe()
 
-    def log_event(self, topic: EventTopic, text: str, good: bool = True, at: float | None = None) -> None:
+    def log_event(self, topic: EventTopic, text: str, succeeded: bool = True, at: float | None = None) -> None:
         """Add a line to the event log. `at` is its time, if that is not now."""
-        self.apply_event(LogOnlyEvent(topic, text, good, at))
+        self.apply_event(LogOnlyEvent(topic, text, succeeded, at))
 
     def update_fleet(self, **fields: object) -> None:
         """Replace fields of the state snapshot (fleet), and call the listeners if it changed. Mappings are copied."""

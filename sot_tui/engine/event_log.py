@@ -70,8 +70,8 @@ class EventLogLineContent(NamedTuple):
 def describe_event(before: Fleet, event: FleetEvent, after: Fleet) -> EventLogLineContent | None:
     """Return the log line for an event, given the state before and after it, or None if it needs no line."""
     match event:
-        case LogOnlyEvent(topic, text, good):
-            return EventLogLineContent(topic, text, good)
+        case LogOnlyEvent(topic, text, succeeded):
+            return EventLogLineContent(topic, text, succeeded)
         case ServiceFailed(service, message):
             # A service that is retried fails again and again, but each message is logged once.
             known = any((failure.service, failure.message) == (service, message) for failure in before.service_failures)
@@ -137,15 +137,19 @@ def describe_command_result(
         return ()
     prefix = f"{describe_command_origin(origin)}: " if command.is_user_only() else ""
     match result:
-        case BroadcastResult(good, message, failed):
+        case BroadcastResult(succeeded, message, failed):
             return (
-                EventLogLineContent(topic, prefix + message, good),
+                EventLogLineContent(topic, prefix + message, succeeded),
                 *(EventLogLineContent(topic, line, succeeded=False) for line in failed),
             )
         case LockRecoveryResult(status, message):
             return (EventLogLineContent(topic, prefix + message, status is not LockRecoveryStatus.REFUSED),)
-        case CommandOutcome(good, message) | StartRowResult(good, message) | SendPromptResult(good, message) if message:
-            return (EventLogLineContent(topic, prefix + message, good),)
+        case (
+            CommandOutcome(succeeded, message)
+            | StartRowResult(succeeded, message)
+            | SendPromptResult(succeeded, message)
+        ) if message:
+            return (EventLogLineContent(topic, prefix + message, succeeded),)
         case _:
             return ()
 

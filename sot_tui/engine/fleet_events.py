@@ -190,9 +190,9 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
             continue
         old = fleet.get_mail(handle)
         # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.
-        good = new.count_status is MailCountStatus.COUNTED
+        succeeded = new.count_status is MailCountStatus.COUNTED
         kept = new._replace(unread=old.unread, oldest=old.oldest, total=old.total)
-        mail[handle] = new if good else kept._replace(asked=old.asked, newest_at=old.newest_at)
+        mail[handle] = new if succeeded else kept._replace(asked=old.asked, newest_at=old.newest_at)
     return fleet._replace(mail=MappingProxyType(mail))
 
 

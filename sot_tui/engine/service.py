@@ -392,7 +392,7 @@ class Engine:
             site,
             rows,
             self,
-            lambda message, good: self.core.log_event(EventTopic.WIRE, message, good),
+            lambda message, succeeded: self.core.log_event(EventTopic.WIRE, message, succeeded),
             why_not_user=self._why_not_user,
             on_window_count=self._set_open_dashboard_count,
             link=lambda: LinkStatus() if self._link is None else self._link.status(),
@@ -428,7 +428,7 @@ class Engine:
                 self._home,
                 self._environ,
                 self.fleet.host,
-                lambda message, good: self.core.log_event(EventTopic.WIRE, message, good),
+                lambda message, succeeded: self.core.log_event(EventTopic.WIRE, message, succeeded),
                 lambda message: self.core.apply_event(ServiceFailed("link", message, self._home.clock.now())),
             )
         await self._link.maintain_link(mark_healthy)

@@ -241,9 +241,9 @@ def parse_decision_feed_entry(line: bytes) -> DecisionFeedEntry | None:
     decision = parse_push_decision(line)
     if decision is None:
         return None
-    message, good = _describe_push_decision(decision)
+    message, succeeded = _describe_push_decision(decision)
     pushed = decision.outcome not in {PushOutcome.UNPUSHED, PushOutcome.REHEARSED}
-    return DecisionFeedEntry(message, good, pushed, parse_timestamp(decision.timestamp))
+    return DecisionFeedEntry(message, succeeded, pushed, parse_timestamp(decision.timestamp))
 
 
 def _describe_push_decision(decision: LoggedPushDecision) -> tuple[str, bool]:

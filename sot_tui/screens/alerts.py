@@ -125,7 +125,9 @@ class NewNotificationCollector:
         """
         events = (await self._event_reader.read_new_events()).lines
         prefix = f"{self.machine.name}: " if self.machine.name else ""
-        toasts = [(prefix + text, good) for text, good in format_push_toasts(self._pushes.take_new_pushes(events))]
+        toasts = [
+            (prefix + text, succeeded) for text, succeeded in format_push_toasts(self._pushes.take_new_pushes(events))
+        ]
         return toasts, any(event.topic is EventTopic.NOTICE for event in events)
 
 
@@ -150,6 +152,6 @@ def format_push_toasts(events: Iterable[EventLogEntry]) -> list[tuple[str, bool]
     pushes = [(sanitize_line(event.text), event.succeeded) for event in events]
     if len(pushes) <= MAX_TOASTS:
         return pushes
-    failed = sum(not good for _, good in pushes)
+    failed = sum(not succeeded for _, succeeded in pushes)
     failures = f", {failed} of them failed" if failed else ""
     return [(f"{len(pushes)} notifications{failures}; {key_label_for('events')} shows them", not failed)]

@@ -438,15 +438,17 @@ class SotApp(PatchedApp):
             return
         if may_have_new_drafts:
             self.run_worker(self._reload_drafts(collector.machine.name), group="drafts", exit_on_error=False)
-        for text, good in toasts:
-            if isinstance(self.screen, BaseScreen) and self.screen.show_push_notification_inline(text, good=good):
+        for text, succeeded in toasts:
+            if isinstance(self.screen, BaseScreen) and self.screen.show_push_notification_inline(
+                text, succeeded=succeeded
+            ):
                 continue
-            self.show_toast(text, good=good)
+            self.show_toast(text, succeeded=succeeded)
 
-    def show_toast(self, text: str, *, good: bool, secs: float = _TOAST_SECS) -> None:
+    def show_toast(self, text: str, *, succeeded: bool, secs: float = _TOAST_SECS) -> None:
         """Show a message in a corner of the screen for `secs` seconds."""
         self._remove_empty_toast_holders()
-        severity: SeverityLevel = "information" if good else "error"
+        severity: SeverityLevel = "information" if succeeded else "error"
         self.post_message(Notify(alerts.ToastNotification(text, severity=severity, timeout=secs)))
 
     def _remove_empty_toast_holders(self) -> None:

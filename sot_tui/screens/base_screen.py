@@ -150,9 +150,9 @@ class BaseScreen(PatchedScreen[T]):
         """Return whether this screen's own keys go to every agent that needs the user."""
         return False
 
-    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, succeeded: bool) -> bool:
         """Show a push notification in a screen-specific way. Return False to have it shown as a toast instead."""
-        del words, good
+        del words, succeeded
         return False
 
     @property

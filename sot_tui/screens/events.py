@@ -133,13 +133,13 @@ class EventsScreen(BaseScreen[None]):
         lines = self.get_cached_child("events", LineList)
         return lines.selected_key is None or lines.selected_key == (lines.line_keys[-1] if lines.line_keys else None)
 
-    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, succeeded: bool) -> bool:
         """Show a push notification on the status line, because a toast would cover the log.
 
         It is not shown if the unfiltered log is following the newest event, since it appears in the log anyway.
         """
         if not self._is_last_event_selected() or self._filter_input_widget.text:
-            self.machine_state.show_command_result(CommandOutcome(good, words))
+            self.machine_state.show_command_result(CommandOutcome(succeeded, words))
         return True
 
     def _paint_event(self, key: str, width: int, is_selected: bool) -> tuple[StyledTextSpan, ...]:

@@ -300,8 +300,8 @@ def test_record_lookup_waits_for_the_git_of_a_killed_merge_that_still_runs(repo)
 
 
 def test_event_is_logged_as_one_inert_line_in_one_place(repo):
-    records.log_merge_event(repo.context, "/src", "by the engine", good=True)
-    records.log_merge_event(repo.context._replace(log=None), "/src", "wt/a\n\x1b[2Jforged", good=True)
+    records.log_merge_event(repo.context, "/src", "by the engine", succeeded=True)
+    records.log_merge_event(repo.context._replace(log=None), "/src", "wt/a\n\x1b[2Jforged", succeeded=True)
     with open(paths.events_log_path(os.environ), encoding="utf-8") as log:
         (line,) = log
     assert ("wt/a" in line, "\x1b" in line, len(repo.events)) == (True, False, 1)

@@ -142,11 +142,11 @@ class PendingRequests:
                 pending, needs.make_attention_item_id(pending.id), next_step, ALREADY_ANSWERED
             )
             return CommandOutcome.about_agent(
-                f"noted {choice}; ", name, f" has another question ({pending.id})", good=True
+                f"noted {choice}; ", name, f" has another question ({pending.id})", succeeded=True
             )
         error = await self._send_reply(pending, next_step)
         if error:
-            return CommandOutcome.about_agent("", name, f": {error}", good=False)
+            return CommandOutcome.about_agent("", name, f": {error}", succeeded=False)
         sent = SentAnswer(choice, name, request.title.removeprefix("approve ")[:NAME_LIMIT])
         return CommandOutcome(succeeded=True, message=sent.message, around_name=sent.around_name)
 

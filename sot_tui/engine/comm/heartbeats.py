@@ -207,7 +207,9 @@ class RegistryHeartbeatSender:
                 touch = partial(registry.update_last_seen, self._home, user.handle)
                 result = await self._core.run_registry_write("our own write (your stamp)", touch)
                 if isinstance(result, registry.RegistryWriteFailed):
-                    self._core.log_event(EventTopic.OPERATOR, f"your stamp was missed: {result.message}", good=False)
+                    self._core.log_event(
+                        EventTopic.OPERATOR, f"your stamp was missed: {result.message}", succeeded=False
+                    )
                 mark_healthy()
 
     async def send_agent_heartbeats(self, rows: RowManager, mark_healthy: Callable[[], None]) -> None:
@@ -237,7 +239,7 @@ class RegistryHeartbeatSender:
                 )
                 schedule.record_heartbeat_round(handles, unregistered)
                 if warning:
-                    self._core.log_event(EventTopic.ROW, warning, good=False)
+                    self._core.log_event(EventTopic.ROW, warning, succeeded=False)
             mark_healthy()
             await wait_for_next_poll(TICK_SECS)
 

@@ -142,8 +142,8 @@ class CommandOutcome(CommandResult):
         return self.refusal or released_texts.read_queue_refusal(self.message)
 
     @classmethod
-    def about_agent(cls, before: str, name: str, after: str, *, good: bool) -> Self:
-        return cls(good, f"{before}{name}{after}", around_name=(before, after))
+    def about_agent(cls, before: str, name: str, after: str, *, succeeded: bool) -> Self:
+        return cls(succeeded, f"{before}{name}{after}", around_name=(before, after))
 
     def format_with_name(self, name: str, mention: str, label: str) -> str:
         """Return an answer's message with `name` in place of the agent's @address or its terminal's label.

@@ -45,7 +45,7 @@ async def _require_snapshot(context: CommandContext, agent: AgentView) -> GitSna
 async def _save(context: CommandContext, agent: AgentView, decision: Decision | None, verb: str) -> CommandOutcome:
     await context.get(FollowerTracker).save({agent.task_id: decision})
     context.get(VersionTracker).read_again(agent.task_id)
-    return CommandOutcome.about_agent(f"{verb} ", labels.display_name(context.core.fleet, agent), "", good=True)
+    return CommandOutcome.about_agent(f"{verb} ", labels.display_name(context.core.fleet, agent), "", succeeded=True)
 
 
 def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: Decision) -> Decision:

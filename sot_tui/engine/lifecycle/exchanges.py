@@ -76,7 +76,7 @@ class ExchangeWatch:
             if agent.task:
                 await self._save(agent, tuple({*agent.task.ended_exchanges, other.address}))
         text = f"ended the exchange between @{pair[0]} and @{pair[1]}: {count} messages, and no file changed"
-        self._core.log_event(EventTopic.MAIL, text, good=False)
+        self._core.log_event(EventTopic.MAIL, text, succeeded=False)
 
     async def _reopen_after_prompt(self, task: AgentView) -> None:
         if not (task.task and task.task.ended_exchanges):

@@ -129,7 +129,7 @@ class TaskMailService:
     async def _tell_askers(self, address: str, reason: str) -> None:
         core = self._core
         for error in await core.run_in_thread("send", _send_notices, core, address, reason):
-            core.log_event(EventTopic.MAIL, f"an asker of @{address} was not told: {error}", good=False)
+            core.log_event(EventTopic.MAIL, f"an asker of @{address} was not told: {error}", succeeded=False)
 
 
 def _send_notices(core: EngineCore, address: str, reason: str) -> list[str]:

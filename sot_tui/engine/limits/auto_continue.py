@@ -100,7 +100,7 @@ class AutoContinuer:
                 problem = await self._review(get_roster(self._core.fleet).refresh(agent), record)
                 if problem and agent.id not in already_reported:
                     name = labels.display_name(self._core.fleet, agent)
-                    self._core.log_event(EventTopic.NOTICE, f"{name} {problem}", good=False)
+                    self._core.log_event(EventTopic.NOTICE, f"{name} {problem}", succeeded=False)
 
     async def _review(self, agent: AgentView, stored: ContinueRecord | None) -> str:
         """Queue "continue" if it is due. Return what keeps the agent from being continued, or ""."""

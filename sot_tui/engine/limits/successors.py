@@ -177,7 +177,7 @@ class HandOverService:
         row = await self._terminals.require_rows().stop_agent(hand_over.row, "handed over", keeps_shells=True)
         if isinstance(row, TerminalRequestRefused):
             await self._withdraw_prompt(hand_over, row.message)
-            self._report(hand_over, f"was not handed over: {row.message}", good=False)
+            self._report(hand_over, f"was not handed over: {row.message}", succeeded=False)
             return None
         # The notes now get the agent's last words. If that fails, those from the request are still there.
         if (agent.session and agent.session.transcript) or catalog.get_agent_definition(row.agent).conversation:
@@ -224,7 +224,7 @@ class HandOverService:
             silent_secs = 0.0 if is_active else silent_secs + _POLL_SECS
         # A "continue" that waits for the first agent's limit means nothing to its successor.
         await queues.withdraw_continue(hand_over.row)
-        self._report(hand_over, f"was handed over to {_agent_name(hand_over.successor)}", good=True)
+        self._report(hand_over, f"was handed over to {_agent_name(hand_over.successor)}", succeeded=True)
         return None
 
     def _give_up(self, hand_over: HandOver, reason: str) -> HandOver:
@@ -244,7 +244,7 @@ class HandOverService:
             outcome = f". {_agent_name(hand_over.first)} was not resumed: {refused.message}"
         elif hand_over.resumes_first:
             outcome = f". {_agent_name(hand_over.first)} was resumed"
-        self._report(hand_over, f"was not handed over: {hand_over.failure}{outcome}", good=False)
+        self._report(hand_over, f"was not handed over: {hand_over.failure}{outcome}", succeeded=False)
         return None
 
     async def _restore_first(self, hand_over: HandOver) -> TerminalRequestRefused | None:
@@ -305,8 +305,8 @@ class HandOverService:
     def _name(self, row: str) -> str:
         return labels.display_name(self._core.fleet, self._find(row)[1])
 
-    def _report(self, hand_over: HandOver, predicate: str, *, good: bool) -> None:
-        self._core.log_event(EventTopic.NOTICE, f"{self._name(hand_over.row)} {predicate}", good)
+    def _report(self, hand_over: HandOver, predicate: str, *, succeeded: bool) -> None:
+        self._core.log_event(EventTopic.NOTICE, f"{self._name(hand_over.row)} {predicate}", succeeded)
 
     def _read_environment(self, caller_pid: int) -> Mapping[str, str]:
         return environment_origin.resolve_agent_environment(self._core.home, self._core.environ, caller_pid)

@@ -66,7 +66,7 @@ class CombinedRequestFollower:
             ends = await workers.run(tuple[RequestEnd, ...], await workers.read_environment(0), task)
         except SotError as error:
             text = f"in {request.repository}: the pull request from {request.branch} was not looked at: {error.message}"
-            core.log_event(EventTopic.MERGE, text, good=False)
+            core.log_event(EventTopic.MERGE, text, succeeded=False)
             return
         for end in ends:
             core.log_event(EventTopic.MERGE, f"in {request.repository}: {end.summary}", end.has_landed)

@@ -41,7 +41,7 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
 
     for moved in remedy.moved:
         text = f"{moved.folder} was moved off rejected work, onto {moved.base}. Its old state is in {moved.saved_as}"
-        core.log_event(EventTopic.MERGE, text, good=True)
+        core.log_event(EventTopic.MERGE, text, succeeded=True)
         owner = agents.get(moved.folder)
         if owner:
             await context.get(VersionTracker).keep_through_move(owner, moved.old_version, moved.new_version)

@@ -71,7 +71,7 @@ class NotificationServices:
                 push_target,
                 what=engine_kind,
                 fleet=lambda: self._core.fleet,
-                log_push=lambda message, good: self._core.log_event(EventTopic.PUSH, message, good),
+                log_push=lambda message, succeeded: self._core.log_event(EventTopic.PUSH, message, succeeded),
                 log_status=lambda message: self._core.log_event(EventTopic.ENGINE, message),
             )
         self._pusher_ready.set()

@@ -89,18 +89,18 @@ class TaskStart:
             terminal = self._rows.find_terminal(row)
             started_at = terminal.started_at if terminal and not self._was_begun else None
             await self._save(self._stored._replace(stage=RUNNING, row=row, run_started_at=started_at or None))
-            self._log("started as planned", good=True)
+            self._log("started as planned", succeeded=True)
 
     async def _wait_for_program(self, error: _ProgramNotFound) -> None:
         since = self._core.home.clock.monotonic()
         self._core.get(MissingPrograms).add(MissingProgram(self._task.agent, error.program, self._environ, since))
         await self._save(self._stored._replace(task=self._task._replace(note=""), stage=WAITING))
-        self._log(f"waits to start: {error.message}", good=False)
+        self._log(f"waits to start: {error.message}", succeeded=False)
 
     async def _fail(self, note: str, lacks: str = "") -> None:
         failed = self._task._replace(note=note, held_since=self._core.home.clock.now())
         await self._save(self._stored._replace(task=failed, stage=FAILED, lacks=lacks))
-        self._log(note, good=False)
+        self._log(note, succeeded=False)
 
     async def _start(self) -> str:
         """Start the agent, queue its task, and return the terminal's id."""
@@ -116,7 +116,7 @@ class TaskStart:
         try:
             await core.get(AutoContinuer).enable(agent_id)
         except UnreadableError as error:
-            self._log(f"it will not continue after a limit: {error.message}", good=False)
+            self._log(f"it will not continue after a limit: {error.message}", succeeded=False)
         if task.name:
             marks = UserPreferencesFile(core.home, core.environ)
             await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
@@ -148,7 +148,7 @@ class TaskStart:
             request = replace(request, root=root)
             await core.pool.run(remember_main_checkout, task.folder)
             for warning in warnings:
-                self._log(warning, good=False)
+                self._log(warning, succeeded=False)
             await self._arrange_check()
         if task.wants_review:
             await core.get(ReviewerService).request(task.folder, after_check=True)
@@ -170,7 +170,7 @@ class TaskStart:
         try:
             await core.get(CheckStore).request_checks(task.folder, task.max_tries)
         except RefusedError as error:
-            self._log(f"it will not be checked: {error.message}", good=False)
+            self._log(f"it will not be checked: {error.message}", succeeded=False)
 
     def _find_or_create_worktree(self, request: CreateRow) -> tuple[str, tuple[str, ...]]:
         """Return the folder to start in, and any warnings."""
@@ -195,5 +195,5 @@ class TaskStart:
             await self._store.save(stored)
         self._stored = stored
 
-    def _log(self, text: str, *, good: bool) -> None:
-        self._core.apply_event(LogOnlyEvent(EventTopic.ROW, f"{self._task.listed_as}: {text}", good))
+    def _log(self, text: str, *, succeeded: bool) -> None:
+        self._core.apply_event(LogOnlyEvent(EventTopic.ROW, f"{self._task.listed_as}: {text}", succeeded))

@@ -65,7 +65,7 @@ class PromptQueueStore:
             backup_path = f"{path}.damaged-{int(home.clock.now())}"
             await self._core.run_in_thread("prompts", home.disk.rename, path, backup_path)
             self._core.log_event(
-                EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", good=False
+                EventTopic.NOTICE, f"The queued prompts were damaged; they are in {backup_path}", succeeded=False
             )
         self._publish_queues()
 

@@ -365,7 +365,7 @@ class PromptQueueWorker:
             )
         elif status is not DeliveryStatus.NOT_NOW and not handed_back:
             self._core.log_event(
-                EventTopic.NOTICE, f"{name}: {_describe_failed_delivery(delivery)}. It stays queued", good=False
+                EventTopic.NOTICE, f"{name}: {_describe_failed_delivery(delivery)}. It stays queued", succeeded=False
             )
 
 

@@ -192,7 +192,7 @@ class ReviewerService:
                 self._core.update_fleet(reviews={**self._core.fleet.reviews, folder: review})
         agent = self._find_author(folder)
         name = labels.display_name(self._core.fleet, agent) if agent else os.path.basename(folder)
-        self._core.log_event(EventTopic.NOTICE, f"{name}: {review.describe()}", good=not review.error)
+        self._core.log_event(EventTopic.NOTICE, f"{name}: {review.describe()}", succeeded=not review.error)
 
     async def _run_worker(self, folder: str) -> ReviewResult:
         """Choose the reviewer and its environment, and run it in a worker process with the author's prompts."""

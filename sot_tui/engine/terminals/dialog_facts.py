@@ -110,7 +110,9 @@ async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: entry_
     result = await core.run_registry_write("our own write (a dialog)", write)
     core.rescan_requested.set()
     if isinstance(result, registry.RegistryWriteFailed):
-        core.log_event(EventTopic.WAKE, f"@{entry.handle}: its dialog was not stamped: {result.message}", good=False)
+        core.log_event(
+            EventTopic.WAKE, f"@{entry.handle}: its dialog was not stamped: {result.message}", succeeded=False
+        )
         await asyncio.sleep(RETRY_SECS)
     else:
         message = "its question has closed" if fact.text is None else f"a dialog waits on you: {fact.text}"

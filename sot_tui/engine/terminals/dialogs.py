@@ -84,12 +84,12 @@ class TerminalDialogController:
                 raise RefusedError(f"{DIALOG_CHANGED} ({client})")  # noqa: TRY301
             offer = await self._type_answer(row.id, client, command)
         except (CapsuleUnreachable, RefusedError) as error:
-            return CommandOutcome.about_agent("", row.label, f": {error.message}", good=False)
+            return CommandOutcome.about_agent("", row.label, f": {error.message}", succeeded=False)
         choice = _find_option_index(offer, command.key)
         label = "Esc" if choice is None else offer.labels[choice]
         needs_more = choice is not None and offer.does_option_keep_dialog_open(choice)
         detail = "finish your answer in its terminal" if needs_more else command.seen[0].strip()
-        return CommandOutcome.about_agent(f"Answered “{label}” in ", row.label, f": {detail}", good=True)
+        return CommandOutcome.about_agent(f"Answered “{label}” in ", row.label, f": {detail}", succeeded=True)
 
     async def _type_answer(self, row: str, client: CapsuleClient, command: AnswerDialog) -> ParsedDialog:
         """Press the keys for an answer and return the answered dialog. Raises RefusedError if it was not answered."""

@@ -104,7 +104,7 @@ class TerminalServices:
             agent_environment.make_engine_paths(self._home.path, self._core.fleet.host, self._core.options.socket_path),
             blocking=self._core.pool.run,
             starting=self._start_pool.run,
-            log=lambda message, good: self._core.log_event(EventTopic.ROW, message, good),
+            log=lambda message, succeeded: self._core.log_event(EventTopic.ROW, message, succeeded),
         )
         taken_over = bool(self._core.fleet.rows)
 
@@ -156,7 +156,7 @@ class TerminalServices:
             self._environ,
             rows,
             blocking=self.wake_pool.run,
-            log=lambda message, good: self._core.log_event(EventTopic.WAKE, message, good),
+            log=lambda message, succeeded: self._core.log_event(EventTopic.WAKE, message, succeeded),
             on_reasons=lambda unwoken: self._core.update_fleet(mail_notice_failures=unwoken),
             get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
             explain_hold=lambda address: admit_mail(self._core, address),

@@ -78,4 +78,4 @@ def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:
 
 def log_warnings(core: EngineCore, warnings: Iterable[str]) -> None:
     for warning in warnings:
-        core.log_event(EventTopic.ROW, warning, good=False)
+        core.log_event(EventTopic.ROW, warning, succeeded=False)

@@ -62,9 +62,9 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         """Dismiss toasts, which would cover part of the question."""
         self.app.clear_notifications()
 
-    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, succeeded: bool) -> bool:
         """Show a notification in the message line instead of a toast."""
-        self.machine_state.show_command_result(CommandOutcome(good, words))
+        self.machine_state.show_command_result(CommandOutcome(succeeded, words))
         return True
 
     @on(AgentQuestionView.Scrolled)

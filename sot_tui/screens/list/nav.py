@@ -162,14 +162,14 @@ class AgentListScreen(BaseScreen[None]):
         self.terminal.sync_focus_with_terminal_pane()
         self.answerer.record_question_shown_in_pane()
 
-    def show_push_notification_inline(self, words: str, *, good: bool) -> bool:
+    def show_push_notification_inline(self, words: str, *, succeeded: bool) -> bool:
         """Show a notification on the status line if a pop-up would cover a question or what the user is typing.
 
         Return whether it was shown.
         """
         would_hide = self.pane.shown_question.fully_visible or self._is_typing_in_terminal_or_prompt()
         if would_hide:
-            self.machine_state.show_command_result(CommandOutcome(good, words))
+            self.machine_state.show_command_result(CommandOutcome(succeeded, words))
         return would_hide
 
     # -- the key line and the help -----------------------------------------------------------------------------------

@@ -130,7 +130,7 @@ class _Landing:
             self._fail_the_rest(error)
         for position, failure in self._failures.items():
             text = f"{self._heads[position].source.branch} was not merged into {first.target}: {failure.message}"
-            log_merge_event(context, first.repo.project_path, text, good=False)
+            log_merge_event(context, first.repo.project_path, text, succeeded=False)
         return [results.get(position) or self._failures[position] for position in range(len(self._tasks))]
 
     def rehearse(self, *, run_commands: bool) -> list[MergeResult]:
@@ -193,7 +193,7 @@ class _Landing:
             summary += ", already checked"
         skipped = "".join(f", skipping {step}" for step in wording.list_checks_disabled_by_options(plan, options))
         log_merge_event(
-            self._context, plan.repo.project_path, f"{summary} ({old[:12]}..{new[:12]}){skipped}", good=True
+            self._context, plan.repo.project_path, f"{summary} ({old[:12]}..{new[:12]}){skipped}", succeeded=True
         )
         if self._checks.first_failure:
             summary += f". The check passed only at its second run. First: {self._checks.first_failure}"
@@ -272,10 +272,10 @@ class _Landing:
     def _extend_chain(self, chain: list[BuiltTask], waiting: list[int], start: str) -> list[BuiltTask]:
         """Add to a chain that passes those of the tasks `waiting` with which it still does."""
         while True:
-            good = len(chain)
+            succeeded = len(chain)
             for position in waiting:
                 chain.extend(self._try_building(position, chain, start))
-            blamed = self._checks.find_culprit(chain, good)
+            blamed = self._checks.find_culprit(chain, succeeded)
             if blamed is None:
                 return chain
             culprit, failure = blamed

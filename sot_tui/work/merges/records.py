@@ -105,11 +105,11 @@ def _open_records_file(home: CommHome, common: str) -> JsonFile:
     return JsonFile(home.disk, f"{locking.get_merge_state_folder(common)}/merges.json")
 
 
-def log_merge_event(context: MergeContext, project: str, text: str, *, good: bool) -> None:
+def log_merge_event(context: MergeContext, project: str, text: str, *, succeeded: bool) -> None:
     """Write a line about a merge in `project` to the event log. A failure to write it is ignored."""
     line = f"asked by {context.requester}, in {project}: {text}"
     if context.log:
-        context.log(line, good)
+        context.log(line, succeeded)
         return
     data = f"{format_timestamp(context.home.clock.now())} merge {sanitize_line(line)}\n".encode("utf-8", "replace")
     with suppress(OSError):

@@ -157,7 +157,7 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
     except (SotError, OSError) as error:
         result = MergeResult(ok=False, message=describe_error(error), failure=MergeFailureReason.ERROR)
     text = result.message if result.ok else f"the merge of {shown.subject} was not undone: {result.message}"
-    log_merge_event(context, shown.repo.project_path, text, good=result.ok)
+    log_merge_event(context, shown.repo.project_path, text, succeeded=result.ok)
     return result
 
 

@@ -71,7 +71,7 @@ def execute_pull_request_plan(
     result = _validate_and_run_pull_request_step(context, shown, options, is_fresh=is_fresh)
     if not shown.blocker:
         log_merge_event(
-            context, shown.checkout.top, f"{wording.format_plan_title(shown)}: {result.message}", good=result.ok
+            context, shown.checkout.top, f"{wording.format_plan_title(shown)}: {result.message}", succeeded=result.ok
         )
     return result
 

@@ -21,7 +21,7 @@ async def test_dashboard_survives_a_toast_that_expires_as_it_is_drawn(monkeypatc
     app = SotApp(scene)
     async with app.run_test(notifications=True) as pilot:
         opened = OpenDashboard(None, scene, app, pilot)
-        app.show_toast("pushed", good=True, secs=600)
+        app.show_toast("pushed", succeeded=True, secs=600)
         await opened.until(lambda: made and made[0].is_mounted)
         await pilot.press("w")
         await opened.until(lambda: app.screen is not app.nav and not app._notifications)
@@ -32,7 +32,7 @@ async def test_holders_do_not_pile_up_when_toasts_expire_before_their_timers():
     app = SotApp(Scene({"a": "o"}))
     async with app.run_test(size=(100, 30), notifications=True) as pilot:
         for number in range(5):
-            app.show_toast(f"push {number}", good=True, secs=600)
+            app.show_toast(f"push {number}", succeeded=True, secs=600)
             await pilot.pause()
             assert len(app.screen.query("ToastHolder")) == len(app.screen.query("Toast")) == 1
             app.clear_notifications()

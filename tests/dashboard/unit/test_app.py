@@ -229,5 +229,5 @@ async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(mon
         await screen._fetch_events().wait()
         screen.copy_with_notice = lambda text, _: copied.append(text)
         screen.action_copy()
-        screen.show_push_notification_inline("a push", good=True)
+        screen.show_push_notification_inline("a push", succeeded=True)
         assert (lines.line_keys, copied, state.dashboard.last_outcome.message) == (("1", "2"), ["a␛[2Jb"], "a push")

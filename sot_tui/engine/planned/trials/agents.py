@@ -118,11 +118,13 @@ class AgentTrials:
         try:
             await self._remove(stored)
         except (SotError, OSError) as error:
-            core.log_event(EventTopic.NOTICE, f"{task.folder} was not removed: {describe_error(error)}", good=False)
+            core.log_event(
+                EventTopic.NOTICE, f"{task.folder} was not removed: {describe_error(error)}", succeeded=False
+            )
         async with self._store:
             await self._store.save(removed={task.id} & self._store.tasks.keys())
         sentence = failure.problem if failure else f"{name_agent(task.agent)} has passed its trial"
-        core.log_event(EventTopic.NOTICE, f"{os.path.basename(task.project)}: {sentence}", good=not failure)
+        core.log_event(EventTopic.NOTICE, f"{os.path.basename(task.project)}: {sentence}", succeeded=not failure)
 
     async def _wait_for_failure(self, stored: StoredTask) -> PlanWarning | None:
         """Return None once the check has passed."""

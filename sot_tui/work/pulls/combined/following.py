@@ -128,7 +128,7 @@ def follow_request(
             if task.folder in end.returned
         ]
         cache.forget_combined_request(common, request.branch, returned)
-    log_merge_event(context, request.repository, end.summary, good=end.has_landed)
+    log_merge_event(context, request.repository, end.summary, succeeded=end.has_landed)
     return end
 
 
@@ -228,7 +228,7 @@ def withdraw_request(context: MergeContext, request: CombinedRequest) -> Request
             raise RefusedError(f"It has been merged into {request.upstream_name}. Use git revert instead")
         cache.forget_combined_request(common, request.branch)
     end = _let_go(request, "was withdrawn")
-    log_merge_event(context, request.repository, end.summary, good=True)
+    log_merge_event(context, request.repository, end.summary, succeeded=True)
     return end
 
 

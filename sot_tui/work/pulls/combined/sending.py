@@ -107,7 +107,7 @@ class _Sender:
             message = f"Updated the pull request: {request.url}{self._comment_on_update(project, request, answers)}"
         else:
             message = self._open(first.common, request, self._describe(request, answers, first.onto))
-        log_merge_event(self._context, first.repo.project_path, message, good=True)
+        log_merge_event(self._context, first.repo.project_path, message, succeeded=True)
         return MergeResult(ok=True, message=message, request_branch=request.branch)
 
     def _build_request(self, chain: list[BuiltTask]) -> CombinedRequest:

@@ -35,7 +35,7 @@ async def test_main_screen_hides_and_misdirects_nothing_as_things_change_around_
         await opened.until(lambda: nav.pane.shown_question.fully_visible)
         await press(opened)
         assert not len(app._notifications)
-        assert nav.show_push_notification_inline("api has finished", good=True)
+        assert nav.show_push_notification_inline("api has finished", succeeded=True)
 
         nav.selection.filter.toggle_filter_text("later")
         make_read_only(scene)
