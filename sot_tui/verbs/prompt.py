@@ -113,13 +113,13 @@ def _send_prompt(
             print_result(sanitize_line(stopped["sentence"]))
     condition = when._asdict() if when.kind else None
     outcome = send_prompt(engine.run_command, to, text, attach=attach, when=condition)
-    sentence = outcome["sentence"]
+    message = outcome["sentence"]
     if when.kind:
-        sentence += f", to be sent {format_condition(when, time.time())}"
+        message += f", to be sent {format_condition(when, time.time())}"
     if args.has_option("--json"):
-        print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": sentence})
+        print_json({"id": outcome.get("id"), "delivered": outcome.get("delivered"), "text": message})
     else:
-        print_result(sanitize_line(sentence))
+        print_result(sanitize_line(message))
 
 
 def _find_recipient(

@@ -146,8 +146,8 @@ async def _snooze_waiting_agent(context: CommandContext, command: answers.Snooze
     if error:
         return CommandOutcome.failure(f"{name} was not snoozed: {error}")
     core.update_fleet(snoozes=marks)
-    sentence = f"set {name} aside until something changes" if command.snoozed else f"{name} needs you again"
-    return CommandOutcome(succeeded=True, message=sentence)
+    message = f"set {name} aside until something changes" if command.snoozed else f"{name} needs you again"
+    return CommandOutcome(succeeded=True, message=message)
 
 
 def _should_keep_snooze(fleet: Fleet, handle: str) -> bool:

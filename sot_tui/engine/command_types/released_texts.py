@@ -15,35 +15,35 @@ NO_GITHUB_REMOTE = "no_github_remote"
 """The value of `PullRequestJobProgress.cause`."""
 
 
-def read_worktree_refusal_cause(sentence: str) -> str:
-    if re.search(r" is there already;|^there is a branch \S+ already,|^git still lists a worktree at ", sentence):
+def read_worktree_refusal_cause(message: str) -> str:
+    if re.search(r" is there already;|^there is a branch \S+ already,|^git still lists a worktree at ", message):
         return NAME_TAKEN
-    return NO_BASE if " to start from" in sentence else ""
+    return NO_BASE if " to start from" in message else ""
 
 
-def read_missing_program(sentence: str) -> str:
-    program, searched, _ = sentence.partition(" not found (searched")
+def read_missing_program(message: str) -> str:
+    program, searched, _ = message.partition(" not found (searched")
     return program if searched else ""
 
 
-def split_answer_at_name(sentence: str, mention: str, label: str) -> list[str]:
+def split_answer_at_name(message: str, mention: str, label: str) -> list[str]:
     """Split an answer's outcome at the agent's @address or its terminal's label, as in `around_name`."""
     names = [rf"{re.escape(mention)}(?![\w-])"]
     if label:
         names.append(rf"(?:^|(?<=” in )){re.escape(label)}(?=:)")
-    return re.split("|".join(names), re.sub("^sent ", "Sent ", sentence), maxsplit=1)
+    return re.split("|".join(names), re.sub("^sent ", "Sent ", message), maxsplit=1)
 
 
-def read_prompt_refusal(sentence: str) -> str:
-    return sentence.removeprefix("Not sent: ")
+def read_prompt_refusal(message: str) -> str:
+    return message.removeprefix("Not sent: ")
 
 
-def read_queue_refusal(sentence: str) -> str:
-    return sentence.removeprefix("Not changed: ")
+def read_queue_refusal(message: str) -> str:
+    return message.removeprefix("Not changed: ")
 
 
-def read_pull_request_refusal_cause(sentence: str) -> str:
-    return NO_GITHUB_REMOTE if sentence.startswith("None of the repository's remotes is on a GitHub host") else ""
+def read_pull_request_refusal_cause(message: str) -> str:
+    return NO_GITHUB_REMOTE if message.startswith("None of the repository's remotes is on a GitHub host") else ""
 
 
 def read_merge_digest(facts: tuple[tuple[str, str], ...]) -> dict[str, Any]:

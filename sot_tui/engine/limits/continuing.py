@@ -104,10 +104,10 @@ class UsageLimitHandler:
         count = pluralize(len(due), "agent")
         if failures:
             count = f"{len(due) - len(failures)} of {count}"
-        sentence = f"{count} will continue when the limit resets" if later else f"Told {count} to continue"
+        message = f"{count} will continue when the limit resets" if later else f"Told {count} to continue"
         if failures:
-            sentence += f". Not told: {', '.join(failures)}"
-        return CommandOutcome(not failures, sentence)
+            message += f". Not told: {', '.join(failures)}"
+        return CommandOutcome(not failures, message)
 
     def _was_told(self, agent: AgentView, stopped_at: float) -> bool:
         """Return whether an agent has already been sent "continue" for this stop, or has one queued that will stay."""

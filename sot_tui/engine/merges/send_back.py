@@ -73,8 +73,8 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
         if merge and not merge.is_pending:
             await queue.dismiss_finished_merge(merge.id, handed_back=position in steps)
     waiting = sum(after is not None for _, after in steps.values())
-    sentence = f"Sent {len(steps)} back"
+    message = f"Sent {len(steps)} back"
     if waiting:
         verb = "waits" if waiting == 1 else "wait"
-        sentence += f"; {waiting} {verb} for the one before"
-    return CommandOutcome(succeeded=True, message=sentence)
+        message += f"; {waiting} {verb} for the one before"
+    return CommandOutcome(succeeded=True, message=message)

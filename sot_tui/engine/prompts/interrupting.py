@@ -57,11 +57,11 @@ class TurnInterrupter:
             raise RefusedError(f"{name} was not stopped: {refused.message}") from refused
         finally:
             self._stopping.discard(agent.id)
-        sentence = f"Stopped {name}" if stopped else f"{name} has no turn to stop"
+        message = f"Stopped {name}" if stopped else f"{name} has no turn to stop"
         if going_on := self._describe_background_work(agent):
-            sentence += f". Still running in the background: {going_on}"
+            message += f". Still running in the background: {going_on}"
         queue = queues.queues.get(agent.queue_key)
-        return sentence + (". Its queue is paused" if queue and queue.pause_reason else "")
+        return message + (". Its queue is paused" if queue and queue.pause_reason else "")
 
     async def stop_background_work(self, agent: AgentView) -> None:
         """End the sub-agents and background commands that outlive a stopped turn. Raises RefusedError."""

@@ -68,8 +68,8 @@ async def start_terminal(
         except SotError as error:
             log_warnings(core, [error.message])
     handle_text = f" of @{plan.handle}" if plan.handle else ""
-    sentence = f"started agent '{row.label}'{handle_text} in {row.cwd}"
-    return StartRowResult(succeeded=True, message=sentence, row=row.id, warnings=row.notes)
+    message = f"started agent '{row.label}'{handle_text} in {row.cwd}"
+    return StartRowResult(succeeded=True, message=message, row=row.id, warnings=row.notes)
 
 
 def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:

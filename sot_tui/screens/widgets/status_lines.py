@@ -47,11 +47,11 @@ class StatusMessageLine(show.SanitizedTextWidget):
 
     on_resize = update_text
 
-    def _shorten_to_fit(self, sentence: str) -> str:
+    def _shorten_to_fit(self, message: str) -> str:
         """Return the message, cut short with an ellipsis if it needs more lines than this widget may take."""
         width = self.content_size.width
         lines = 3 if self.screen.has_class("-low") else 6
-        return show.shorten_to_lines(show.sanitize(sentence), width, lines) if width else sentence
+        return show.shorten_to_lines(show.sanitize(message), width, lines) if width else message
 
 
 class StuckLockBanner(show.SanitizedTextWidget):

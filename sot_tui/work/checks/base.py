@@ -31,8 +31,8 @@ def try_base(context: MergeContext, folder: str, base: str | None = None) -> Bas
         try:
             with locking.lock_repository(context, work_tree.common, gives_way=True):
                 plan = planning.plan_merge_of_committed_work(work_tree, (), start.commit)
-                sentence = _check(context, plan, name)
-            return BaseResult(has_passed=True, message=sentence)
+                message = _check(context, plan, name)
+            return BaseResult(has_passed=True, message=message)
         except MergeStoppedError as stopped:
             context.raise_if_cancelled()
             if stopped.result.failure is not MergeFailureReason.CANCELLED:

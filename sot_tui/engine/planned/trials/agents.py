@@ -123,8 +123,8 @@ class AgentTrials:
             )
         async with self._store:
             await self._store.save(removed={task.id} & self._store.tasks.keys())
-        sentence = failure.problem if failure else f"{name_agent(task.agent)} has passed its trial"
-        core.log_event(EventTopic.NOTICE, f"{os.path.basename(task.project)}: {sentence}", succeeded=not failure)
+        message = failure.problem if failure else f"{name_agent(task.agent)} has passed its trial"
+        core.log_event(EventTopic.NOTICE, f"{os.path.basename(task.project)}: {message}", succeeded=not failure)
 
     async def _wait_for_failure(self, stored: StoredTask) -> PlanWarning | None:
         """Return None once the check has passed."""

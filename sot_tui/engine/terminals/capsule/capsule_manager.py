@@ -373,15 +373,15 @@ class CapsuleManager:
 
     def _was_trust_declined(self, row: Row, folder: str) -> bool:
         """Return whether an ended agent's last screen says that the user declined to trust its folder. Blocks."""
-        sentence = catalog.get_agent_definition(row.agent).untrusted_exit_text
-        if not sentence:
+        message = catalog.get_agent_definition(row.agent).untrusted_exit_text
+        if not message:
             return False
         try:
             screen = last_screen.read_last_screen(self._home.disk, run_folder.run_folder_path(folder, row.run))
         except UnreadableError:
             return False
         text = "".join(read_screen_lines(screen)) if screen else ""
-        return sentence.replace(" ", "") in text.replace(" ", "")  # a line may wrap anywhere in the sentence
+        return message.replace(" ", "") in text.replace(" ", "")  # a line may wrap anywhere in the sentence
 
     # -- stopping ------------------------------------------------------------------------------------------------------
 
