@@ -157,7 +157,7 @@ class TerminalServices:
             rows,
             blocking=self.wake_pool.run,
             log=lambda message, succeeded: self._core.log_event(EventTopic.WAKE, message, succeeded),
-            on_reasons=lambda unwoken: self._core.update_fleet(mail_notice_failures=unwoken),
+            on_reasons=lambda notice_failures: self._core.update_fleet(mail_notice_failures=notice_failures),
             get_notifiable=lambda: notice_policy.find_sessions_notifiable_without_typing(self._core.fleet),
             explain_hold=lambda address: admit_mail(self._core, address),
             on_woken=lambda row: self._evidence.expect_mail_turn(row) if self._evidence else None,
