@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, TypeAlias, assert_never
 
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.values import (
-    Agent,
     EngineRole,
     Fleet,
     InboxSummary,
     MailCountStatus,
+    RegistryEntry,
     RegistryLockPhase,
     RegistryLockRemoval,
     RegistryLockState,
@@ -43,7 +43,7 @@ class FleetFieldsUpdated:
 class RegistryLoaded:
     """An event that carries the contents of the agent registry after a successful read."""
 
-    agents: Mapping[str, Agent]
+    agents: Mapping[str, RegistryEntry]
     version: object
     at: float
 

@@ -29,11 +29,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.lifecycle.records import StartedTask
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values import (
-        Agent,
         AgentStateWhenSnoozed,
         InboxSummary,
         PendingAgentRequest,
         PromptQueue,
+        RegistryEntry,
     )
     from sot_tui.pulls.values import PullRequestStatus
 
@@ -51,7 +51,7 @@ class _AgentParts(NamedTuple):
     """Unique on its machine. It stays the same when the agent gains or loses an address in one of our terminals."""
     wire_key: str
     """The key in released commands, snoozes and fields of the fleet: the address, or else the id."""
-    entry: Agent
+    entry: RegistryEntry
     """The registry entry, or `NO_ENTRY`."""
     row: RowSnapshot | None
     """The agent's terminal, if this machine's engine runs it."""

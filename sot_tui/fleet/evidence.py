@@ -35,7 +35,7 @@ from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import DAY_SECS
-from sot_tui.fleet.values import DOUBT_SECS, MAIL, Agent, PendingAgentRequest, State
+from sot_tui.fleet.values import DOUBT_SECS, MAIL, PendingAgentRequest, RegistryEntry, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
@@ -65,7 +65,7 @@ NO_STATUS = "no status reported yet"
 NO_REASON = "its turn failed; its terminal says why"
 SESSION_ENDED = "its session has ended"
 CUT_OFF = "its turn was cut off when its terminal ended"
-NO_ENTRY = Agent("")
+NO_ENTRY = RegistryEntry("")
 NO_LINK = HandleSessionLink()
 NO_SESSION = Session("", "")
 
@@ -76,7 +76,7 @@ _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a 
 class AgentStateInputs(NamedTuple):
     """All inputs from which one agent's state is derived."""
 
-    entry: Agent = NO_ENTRY
+    entry: RegistryEntry = NO_ENTRY
     """The registry entry. It has no facts if its state is None."""
     link: HandleSessionLink = NO_LINK
     session_report: StatusReport = NO_REPORT
@@ -267,7 +267,7 @@ def _is_starting(evidence: AgentStateInputs, moment: Moment) -> bool:
     return is_newly_registered(evidence.entry, moment)
 
 
-def is_newly_registered(entry: Agent, moment: Moment) -> bool:
+def is_newly_registered(entry: RegistryEntry, moment: Moment) -> bool:
     """Return whether `spawn` added an agent to the registry so recently that it may not have reported yet."""
     registered = parse_timestamp(entry.joined) if entry.status == "spawning" else None
     limit = START_SECS if entry.last_seen else FIRST_HEARTBEAT_SECS
@@ -452,7 +452,7 @@ def _with_background_commands(report: StatusReport, session_report: StatusReport
     return report._replace(parts=tuple(part._replace(port=port_by_id.get(part.id, 0)) for part in report.parts))
 
 
-def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: Agent) -> DerivedAgentState:
+def _derive_blocked_state(report: StatusReport, screen: StatusReport, entry: RegistryEntry) -> DerivedAgentState:
     """Return `BLOCKED` with the best text for the dialog: the agent's own, the screen's, a hook's, or a generic one."""
     if not report.is_blocked:
         report = screen

@@ -11,7 +11,7 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, names, registry
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus, State
+from sot_tui.fleet.values import Fleet, RegistryEntry, RegistryReadResult, RegistryReadStatus, State
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ _FACTS_BY_STATE = {
 class ParsedRegistryAgents(NamedTuple):
     """The agents parsed from the registry, with each entry's raw text for detecting changes."""
 
-    agents: Mapping[str, Agent] = MappingProxyType({})
+    agents: Mapping[str, RegistryEntry] = MappingProxyType({})
     """Keyed and sorted by handle."""
     texts: Mapping[str, str] = MappingProxyType({})
 
@@ -113,10 +113,10 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
     )
 
 
-def parse_agent(handle: str, entry: object) -> Agent:
+def parse_agent(handle: str, entry: object) -> RegistryEntry:
     """Parse a registry entry. Fields of the wrong type are treated as missing."""
     if not isinstance(entry, dict):
-        return Agent(handle, is_malformed=True)
+        return RegistryEntry(handle, is_malformed=True)
     recorded = _STATES_BY_NAME.get(_get_string_field(entry, "state"))
     set_facts = [
         name for name in facts.FACTS if name != "note" and entry.get(name) is not None and entry[name] is not False
@@ -127,7 +127,7 @@ def parse_agent(handle: str, entry: object) -> Agent:
         derived = facts.derive_work_state(entry)
         recorded = _STATES_BY_NAME[derived.state]
         summary = derived.summary
-    return Agent(
+    return RegistryEntry(
         handle,
         host=_get_string_field(entry, "host"),
         workspace_id=_get_string_field(entry, "workspace_id"),

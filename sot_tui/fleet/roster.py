@@ -17,7 +17,7 @@ from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.turns.values import NO_TURN
-from sot_tui.fleet.values import NO_QUEUE, Agent, Fleet, PendingAgentRequest, RowSnapshot
+from sot_tui.fleet.values import NO_QUEUE, Fleet, PendingAgentRequest, RegistryEntry, RowSnapshot
 from sot_tui.pulls.values import NO_PULL_REQUEST
 
 if TYPE_CHECKING:
@@ -153,7 +153,7 @@ class Roster:
         return (
             self._by_key[address]
             if address in self._fleet.registry_entries
-            else self._join(address, Agent(address), None)
+            else self._join(address, RegistryEntry(address), None)
         )
 
     def refresh(self, agent: AgentView) -> AgentView:
@@ -206,7 +206,7 @@ class Roster:
             self._agents.append(agent)
             self._by_key[key] = self._by_key[agent.id] = agent
 
-    def _iter_sources(self) -> Iterator[tuple[str, Agent, RowSnapshot | None]]:
+    def _iter_sources(self) -> Iterator[tuple[str, RegistryEntry, RowSnapshot | None]]:
         """Yield each agent's wire key, registry entry and terminal. Those added meanwhile are not yielded again."""
         fleet = self._fleet
         for address, entry in fleet.registry_entries.items():
@@ -220,7 +220,7 @@ class Roster:
             if agent_keys.is_conversation_key(key) and key not in self._by_key:
                 yield key, NO_ENTRY, None
 
-    def _is_unchanged_bare_entry(self, earlier: AgentView, key: str, entry: Agent) -> bool:
+    def _is_unchanged_bare_entry(self, earlier: AgentView, key: str, entry: RegistryEntry) -> bool:
         """Return whether an agent had and has only a registry entry and an inbox, and neither has changed."""
         if earlier.entry is not entry and earlier.entry != entry:
             return False
@@ -230,7 +230,7 @@ class Roster:
             return False
         return not (self._fleet.sessions and self._find_session(key, entry))
 
-    def _join(self, key: str, entry: Agent, row: RowSnapshot | None) -> AgentView:
+    def _join(self, key: str, entry: RegistryEntry, row: RowSnapshot | None) -> AgentView:
         """Build the view of one agent from its registry entry and terminal, and all that the fleet has for them."""
         fleet = self._fleet
         is_local = entry is NO_ENTRY or fleet.is_local(entry)
@@ -291,7 +291,7 @@ class Roster:
             return StartedTask(task.id, identify_list(task), is_looked_after=True, prompt_id=task.prompt_id)
         return self._fleet.started_tasks.get(agent_id)
 
-    def _find_session(self, key: str, entry: Agent) -> Session | None:
+    def _find_session(self, key: str, entry: RegistryEntry) -> Session | None:
         terminal = entry.workspace_id
         return self._fleet.sessions.get(agent_keys.make_terminal_agent_id(terminal) if terminal else key)
 

@@ -83,7 +83,7 @@ BETWEEN_TURNS = frozenset({State.DONE, State.IDLE, State.WAITING, State.ENDED, S
 
 
 @json_keys(turn_started_by="by", is_done="done", is_malformed="malformed")
-class Agent(NamedTuple):
+class RegistryEntry(NamedTuple):
     """The displayed fields of one registry entry, which is one part of an `AgentView`. All strings are untrusted."""
 
     handle: str
@@ -538,7 +538,7 @@ class Fleet(NamedTuple):
     operator: str = ""
     """The user's own handle; empty if they have none."""
     revision: int = 0
-    registry_entries: Mapping[str, Agent] = MappingProxyType({})
+    registry_entries: Mapping[str, RegistryEntry] = MappingProxyType({})
     """The entries from the last successful registry read, sorted by handle."""
     mail: Mapping[str, InboxSummary] = MappingProxyType({})
     registry: RegistryReadResult = RegistryReadResult()
@@ -635,11 +635,11 @@ class Fleet(NamedTuple):
     def has_allowed(self, requests: Iterable[PendingAgentRequest]) -> bool:
         return any(request.id in self.allowed_request_ids for request in requests)
 
-    def is_local(self, entry: Agent) -> bool:
+    def is_local(self, entry: RegistryEntry) -> bool:
         """Return whether a registry entry was made on this machine."""
         return entry.host.lower() == self.host.lower()
 
-    def is_live(self, entry: Agent, now: float) -> bool:
+    def is_live(self, entry: RegistryEntry, now: float) -> bool:
         """Return whether a registry entry's last heartbeat is recent enough for it to receive mail."""
         return is_last_seen_recent(entry.last_seen, now, self.live_secs)
 

@@ -19,7 +19,7 @@ from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
-from sot_tui.fleet.values import Agent, Fleet, InboxSummary, PromptQueue, QueuedPrompt, RowSnapshot, State
+from sot_tui.fleet.values import Fleet, InboxSummary, PromptQueue, QueuedPrompt, RegistryEntry, RowSnapshot, State
 
 START = 1_800_000_000.0
 USERS_STEPS = {Step.START, Step.ANSWER, Step.CONTINUE, Step.SEND_BACK, Step.REVIEW, Step.LAND}
@@ -220,7 +220,7 @@ def to_fleet(tasks):
         )
         row = row._replace(report=StatusReport(reported, "", REPORT, task.turn_at), started_at=START - 900)
         parts["rows"][name] = row._replace(interrupted_at=task.turn_at if task.turn == "killed" else 0.0)
-        parts["agents"][name] = Agent(
+        parts["agents"][name] = RegistryEntry(
             name,
             "box",
             name,

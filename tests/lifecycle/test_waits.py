@@ -24,11 +24,19 @@ from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
-from sot_tui.fleet.values import MAIL, Agent, InboxSummary, PendingAgentRequest, PromptQueue, QueuedPrompt, State
+from sot_tui.fleet.values import (
+    MAIL,
+    InboxSummary,
+    PendingAgentRequest,
+    PromptQueue,
+    QueuedPrompt,
+    RegistryEntry,
+    State,
+)
 from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, UNCHECKED, make_fleet, make_task
 
 LIST = identify_list(make_task())
-ENTRY = Agent("tax", "box", ROW, root=FOLDER, state=State.IDLE, last_seen=format_timestamp(NOW))
+ENTRY = RegistryEntry("tax", "box", ROW, root=FOLDER, state=State.IDLE, last_seen=format_timestamp(NOW))
 WAITS = {"agents": {"tax": ENTRY._replace(state=State.WAITING, waiting="for the refunds task")}}
 FOLLOWS = StartCondition(AFTER, 0, "tax", FOLDER)
 

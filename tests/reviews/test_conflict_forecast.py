@@ -12,7 +12,7 @@ from sot_tui.engine.client import RejectTask, ReopenTask
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.git import status
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import Agent, Fleet
+from sot_tui.fleet.values import Fleet, RegistryEntry
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.reviews.repos import CODE, commit, files_below, git, wait_for_texts, worktree
@@ -175,7 +175,7 @@ async def test_idle_or_unwatched_engine_starts_no_git(comm_home, repo, git_calls
 async def test_engine_publishes_many_folders_in_one_update(comm_home, monkeypatch):
     monkeypatch.setattr(status, "_MANY_FOLDERS", 2)
     monkeypatch.setattr(status, "STAT_SECS", 600)
-    agents = {f"a{at}": Agent(f"a{at}", "box", root=f"{comm_home}/gone{at}") for at in range(20)}
+    agents = {f"a{at}": RegistryEntry(f"a{at}", "box", root=f"{comm_home}/gone{at}") for at in range(20)}
     core = EngineCore(CommHome(str(comm_home)), {}, Fleet(host="box", registry_entries=agents))
     sizes = []
     core.subscribe_to_changes(lambda: sizes.append(len(core.fleet.git)))

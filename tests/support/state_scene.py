@@ -16,7 +16,7 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_backends.interface import ProcessStatus
-from sot_tui.fleet.values import Agent, Fleet, RegistryReadResult, RegistryReadStatus, RowSnapshot
+from sot_tui.fleet.values import Fleet, RegistryEntry, RegistryReadResult, RegistryReadStatus, RowSnapshot
 from tests.support.fake_system import EPOCH, FakeMachine
 from tests.support.mailbox import mail_home
 from tests.support.simulated_engine import simulate
@@ -37,7 +37,7 @@ def make_row(state="idle", name="r", says="", since=-100.0, **fields):
 
 
 def make_entry(handle="h", **fields):
-    return Agent(handle, "box", root="/p", last_seen=stamp(), status_at=stamp(-100))._replace(**fields)
+    return RegistryEntry(handle, "box", root="/p", last_seen=stamp(), status_at=stamp(-100))._replace(**fields)
 
 
 def make_fleet(*parts, **fields):
@@ -45,7 +45,7 @@ def make_fleet(*parts, **fields):
     return Fleet(
         host="box",
         rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
-        registry_entries={part.handle: part for part in parts if isinstance(part, Agent)},
+        registry_entries={part.handle: part for part in parts if isinstance(part, RegistryEntry)},
         registry=RegistryReadResult(RegistryReadStatus.PRESENT, NOW),
     )._replace(**fields)
 

@@ -21,7 +21,7 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Agent, Fleet, RegistryReadStatus
+from sot_tui.fleet.values import Fleet, RegistryEntry, RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,12 +34,12 @@ DEBOUNCE_SECS = 0.7
 RETRY_SECS = 5.0
 
 
-def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[Agent, entry_updates.StatusUpdate]:
+def find_unrecorded_dialog_changes(fleet: Fleet, waited: set[str]) -> dict[RegistryEntry, entry_updates.StatusUpdate]:
     """Return {entry: status update} for each dialog that has opened or closed without the registry recording it.
 
     `waited` holds the addresses of agents that were seen blocked by a dialog. It is updated in place.
     """
-    missing: dict[Agent, entry_updates.StatusUpdate] = {}
+    missing: dict[RegistryEntry, entry_updates.StatusUpdate] = {}
     waited &= {
         handle
         for handle in waited
@@ -92,7 +92,7 @@ async def record_dialog_changes_forever(core: EngineCore, mark_healthy: Callable
                 await changed.wait()
 
 
-async def _write_status_to_registry(core: EngineCore, entry: Agent, fact: entry_updates.StatusUpdate) -> None:
+async def _write_status_to_registry(core: EngineCore, entry: RegistryEntry, fact: entry_updates.StatusUpdate) -> None:
     def apply_status_if_entry_unchanged(stored: dict[str, Any], now: Timestamp) -> dict[str, Any] | None:
         if from_registry.parse_agent(entry.handle, stored) != entry:  # a hook has updated the entry since
             return None

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Agent, Fleet
+    from sot_tui.fleet.values import Fleet, RegistryEntry
 
 REQUEST_SECS = 5.0
 """How long another machine has to reply. Opening an ssh connection takes one or two seconds."""
@@ -80,7 +80,7 @@ class RemoteScreenClient:
         return CommandOutcome(succeeded=False, message=f"@{handle}: {DONE_ON_OTHER_MACHINE}; {reply}")
 
     async def _request_in_thread(
-        self, fleet: Fleet, agent: Agent, op: str, payload: dict[str, object]
+        self, fleet: Fleet, agent: RegistryEntry, op: str, payload: dict[str, object]
     ) -> wire.DaemonResponse | str:
         """Return the reply of the daemon on the agent's machine, or an error message."""
         return await self._work.run(
@@ -89,7 +89,7 @@ class RemoteScreenClient:
 
 
 def _send_request_to_agent_machine(
-    home: CommHome, environ: Mapping[str, str], host: str, agent: Agent, op: str, payload: dict[str, object]
+    home: CommHome, environ: Mapping[str, str], host: str, agent: RegistryEntry, op: str, payload: dict[str, object]
 ) -> wire.DaemonResponse | str:
     """Send a request about an agent's terminal to the daemon on its machine. Return the reply, or an error message."""
     if not agent.workspace_id:
@@ -113,5 +113,5 @@ def _send_request_to_agent_machine(
     return sanitize_line(f"{_format_machine_name(agent)}: {answer.error_message}") if answer.error_message else answer
 
 
-def _format_machine_name(agent: Agent) -> str:
+def _format_machine_name(agent: RegistryEntry) -> str:
     return sanitize_line(agent.host) or "an unnamed machine"

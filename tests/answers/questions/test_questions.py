@@ -13,7 +13,7 @@ from sot_tui.caller import replying
 from sot_tui.comm import mounts, questions
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.fleet import needs, open_questions
-from sot_tui.fleet.values import Agent, Fleet, InboxSummary
+from sot_tui.fleet.values import Fleet, InboxSummary, RegistryEntry
 from sot_tui.wire.local_engine import EngineRefusal, LocalEngineClient
 from tests.answers.questions.conftest import read_event_log
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
@@ -148,7 +148,7 @@ def test_question_of_an_asker_without_a_line_is_listed_even_after_it_is_read():
     for unread, now, count in ((1, 2, 1), (0, 2, 1), (0, 100_000, 0)):
         fleet = Fleet(
             operator="me",
-            registry_entries={"me": Agent("me")},
+            registry_entries={"me": RegistryEntry("me")},
             mail={"me": InboxSummary(unread=unread, questions=(asked,))},
         )
         assert [one["id"] for one in needs.list_items_needing_user(fleet, {}, now)].count(asked.id) == count

@@ -27,7 +27,6 @@ from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.turns.values import AgentTurn, TurnState
 from sot_tui.fleet.values import (
     Absence,
-    Agent,
     AgentStateWhenSnoozed,
     Continuation,
     EngineRole,
@@ -39,6 +38,7 @@ from sot_tui.fleet.values import (
     PendingAgentRequest,
     PromptQueue,
     QueuedPrompt,
+    RegistryEntry,
     RegistryLockPhase,
     RegistryLockRemoval,
     RegistryLockState,
@@ -63,7 +63,7 @@ COUNT = st.integers(0, 1 << 40)
 JSON = st.none() | st.booleans() | st.integers() | TEXT | st.lists(st.integers(), max_size=2)
 
 AGENT = st.builds(
-    Agent,
+    RegistryEntry,
     TEXT,
     host=TEXT,
     expertise=st.tuples(TEXT, TEXT),
@@ -271,7 +271,7 @@ def test_fleet_survives_a_round_trip_unchanged_and_in_the_same_order(first: Flee
 def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second: Fleet) -> None:
     first = first._replace(
         registry_entries=MappingProxyType(
-            {**{key: Agent(key) for key in second.registry_entries}, **first.registry_entries}
+            {**{key: RegistryEntry(key) for key in second.registry_entries}, **first.registry_entries}
         )
     )
     delta = json.loads(json.dumps(fleet_deltas.compute_fleet_delta(first, second, by_field=True)))
@@ -282,9 +282,9 @@ def test_fleet_survives_a_field_by_field_transfer_unchanged(first: Fleet, second
 
 @given_few_or_many(FLEET, few=10, many=300)
 def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
-    agents = dict(fleet.registry_entries) | {"one": Agent("one", summary="a")}
+    agents = dict(fleet.registry_entries) | {"one": RegistryEntry("one", summary="a")}
     was = fleet._replace(registry_entries=MappingProxyType(agents))
-    newer = was._replace(registry_entries=MappingProxyType(agents | {"one": Agent("one", summary="b")}))
+    newer = was._replace(registry_entries=MappingProxyType(agents | {"one": RegistryEntry("one", summary="b")}))
     said = fleet_deltas.compute_fleet_delta(was, newer)
     assert list(said) == ["registry_entries"]
     assert list(said["registry_entries"]) == ["put"]

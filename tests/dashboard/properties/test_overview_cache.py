@@ -22,12 +22,12 @@ from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks
 from sot_tui.fleet.values import (
     MAIL,
-    Agent,
     Fleet,
     InboxSummary,
     PendingAgentRequest,
     PromptQueue,
     QueuedPrompt,
+    RegistryEntry,
     RowSnapshot,
     State,
 )
@@ -63,7 +63,9 @@ def make_value(random, field, key):
 
     if field == "agents":
         state = one_of(None, State.IDLE, State.WORKING, State.DONE, State.BLOCKED)
-        agent = Agent(key, one_of("box", "box", "far"), one_of("", "", *TERMINALS), root=one_of(*ROOTS), state=state)
+        agent = RegistryEntry(
+            key, one_of("box", "box", "far"), one_of("", "", *TERMINALS), root=one_of(*ROOTS), state=state
+        )
         return agent._replace(is_done=state is State.DONE, last_seen=format_timestamp(NOW - one_of(0, 560, 590, 9000)))
     if field == "rows":
         row = RowSnapshot(key, "shop", one_of("shop", "api"), one_of(*ROOTS), "claude", one_of("ready", "stopped"))
@@ -155,7 +157,7 @@ def test_views_and_states_that_the_roster_reuses_equal_newly_built_ones(random):
 @pytest.mark.guard
 def test_pin_passes_to_the_next_conversation_at_the_address_when_its_own_closes():
     earlier, later = (Session("claude", conversation, "/src/shop") for conversation in "ab")
-    agents = {"web": Agent("web", "box")}
+    agents = {"web": RegistryEntry("web", "box")}
     client = FakeClient(Fleet(host="box", registry_entries=agents, sessions={"web": later, CONVERSATIONS[0]: earlier}))
     window = DashboardState(client, marks=UserMarks({"web": {"pinned": True, CONVERSATION: CONVERSATIONS[0]}})).local
     assert not window.agents_on_this_machine.entries["web"].mark.pinned
@@ -207,7 +209,7 @@ def test_follower_stands_alone_once_the_task_below_it_is_merged():
 def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task():
     git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", version="v1")
     git = git._replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
-    agent = Agent("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
+    agent = RegistryEntry("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
     client = FakeClient(Fleet(host="box", registry_entries={"api-box": agent}, git={"/src/api": git}))
     client.moment = NOW
     window = DashboardState(client).local

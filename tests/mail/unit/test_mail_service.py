@@ -25,7 +25,7 @@ from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
 from sot_tui.engine.mail import commands as mail_commands, operator, search
 from sot_tui.engine.mail.mail_service import MailService, create_mail_service
 from sot_tui.engine.mail.user_store import UserMailStore
-from sot_tui.fleet.values import Agent, EngineRole, InboxSummary, PendingAgentRequest
+from sot_tui.fleet.values import EngineRole, InboxSummary, PendingAgentRequest, RegistryEntry
 
 __all__ = ["mail_commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard
@@ -232,5 +232,7 @@ async def test_message_is_not_shown_as_announced_if_the_last_notice_was_for_othe
 
     mail.deliver("api")
     mail.deliver("api")
-    engine.core.update_fleet(registry_entries={"api": Agent("api", "box")}, sessions={"api": Session("claude", "one")})
+    engine.core.update_fleet(
+        registry_entries={"api": RegistryEntry("api", "box")}, sessions={"api": Session("claude", "one")}
+    )
     assert (await told(1), await told(3)) == ([True, False], [False, False])

@@ -9,9 +9,9 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptR
 from sot_tui.engine.prompts.worker import PromptQueueWorker
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Agent, Fleet, State
+from sot_tui.fleet.values import Fleet, RegistryEntry, State
 
-FAILED = Agent("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
+FAILED = RegistryEntry("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
 FLEET = Fleet(registry_entries={FAILED.handle: FAILED})
 
 
@@ -62,7 +62,7 @@ async def test_next_prompt_waits_for_the_outcome_even_if_the_route_is_ready_firs
     stamp = format_timestamp(simulation.clock.now())
 
     def report(state):
-        entry = Agent("api", "box", state=state, status_at=stamp, last_seen=stamp)
+        entry = RegistryEntry("api", "box", state=state, status_at=stamp, last_seen=stamp)
         queue.core.fleet = Fleet(host="box", registry_entries={"api": entry})
 
     report(State.WORKING)

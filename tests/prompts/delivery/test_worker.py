@@ -13,7 +13,7 @@ from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, INTERRUPTED, UNDELIVERED, read_queue_file
-from sot_tui.fleet.values import Agent, Continuation
+from sot_tui.fleet.values import Continuation, RegistryEntry
 from sot_tui.wake.input_box import DRAFT
 from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
@@ -165,7 +165,7 @@ async def test_older_failure_does_not_pause_the_queue_once_the_route_reports_a_n
 
 
 async def test_next_prompt_does_not_answer_a_question_that_a_hook_has_recorded(engine):
-    entry = Agent("api", "box", "api", question="Which one?", last_seen=format_timestamp(EPOCH))
+    entry = RegistryEntry("api", "box", "api", question="Which one?", last_seen=format_timestamp(EPOCH))
     engine.core.update_fleet(registry_entries={"api": entry})
     await engine.enqueue("next", acknowledged="")
     await sleep(1)

@@ -71,10 +71,10 @@ from sot_tui.engine.system import machine_setup
 from sot_tui.fleet.from_registry import parse_agent
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
 from sot_tui.fleet.values import (
-    Agent,
     Fleet,
     InboxSummary,
     MailCountStatus,
+    RegistryEntry,
     RegistryLockPhase,
     RegistryLockState,
     RegistryReadResult,
@@ -120,7 +120,7 @@ def entry(host: str = "box", seen: float = 8, at: float | None = 8, **facts: obj
     return fields | facts
 
 
-def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, Agent]:
+def agents(entries: dict[str, dict[str, object]]) -> MappingProxyType[str, RegistryEntry]:
     """Parse registry entries into `Agent`s, sorted by handle."""
     return MappingProxyType({handle: parse_agent(handle, fields) for handle, fields in sorted(entries.items())})
 

@@ -17,7 +17,7 @@ from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import hand_over
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.fleet.values import Agent, Fleet
+from sot_tui.fleet.values import Fleet, RegistryEntry
 from sot_tui.screens import actions
 from sot_tui.screens.mail import editor
 from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard
@@ -145,11 +145,11 @@ async def test_quiet_watcher_without_inotify_waits_until_it_is_stopped(tmp_path,
 @pytest.mark.parametrize(
     ("platform", "agent", "age", "is_needed"),
     [
-        ("darwin", Agent("shop", "box"), 0, True),
-        ("linux", Agent("shop", "box"), 0, False),
-        ("darwin", Agent("shop", "box"), 86400, False),
-        ("darwin", Agent("shop", "server"), 0, False),
-        ("darwin", Agent("you", "box"), 0, False),
+        ("darwin", RegistryEntry("shop", "box"), 0, True),
+        ("linux", RegistryEntry("shop", "box"), 0, False),
+        ("darwin", RegistryEntry("shop", "box"), 86400, False),
+        ("darwin", RegistryEntry("shop", "server"), 0, False),
+        ("darwin", RegistryEntry("you", "box"), 0, False),
     ],
 )
 def test_mac_needs_a_daemon_while_a_joined_agent_is_live(monkeypatch, platform, agent, age, is_needed):

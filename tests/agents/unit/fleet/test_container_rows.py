@@ -12,7 +12,7 @@ from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
-from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
+from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
 
 NOW = 1000.0
 ROW = RowSnapshot("ws-1", "shop", "shop", "/src/shop", "claude", "ready", "shop-box", is_agent=True)
@@ -39,7 +39,7 @@ def test_session_in_a_container_is_listed_on_one_line(comm_home, row, session, w
     home = get_current_comm_home()
     environ = {"HOME": str(comm_home.parent)}
     conversations.store_conversation_id(home, paths.row_folder(environ, row.id), "claude", "started")
-    agents = {"shop-box": Agent("shop-box", host="box", workspace_id=row.id)}
+    agents = {"shop-box": RegistryEntry("shop-box", host="box", workspace_id=row.id)}
     fleet = Fleet(host="box", registry_entries=agents, rows={row.id: row})
     lines = session_matching.match_sessions_to_agents(
         fleet, [session], handle_links.read_address_to_session_links(home, environ, agents), NOW
@@ -58,7 +58,7 @@ def test_folders_are_not_looked_up_for_the_many_agents_without_a_terminal_here(c
     home = get_current_comm_home()
     environ = {"HOME": str(comm_home.parent)}
     conversations.store_conversation_id(home, paths.row_folder(environ, "ws-1"), "claude", "started")
-    agents = {f"agent-{number}": Agent(f"agent-{number}", workspace_id=f"ws-{number}") for number in range(100)}
+    agents = {f"agent-{number}": RegistryEntry(f"agent-{number}", workspace_id=f"ws-{number}") for number in range(100)}
     listed = []
     listdir = os.listdir
     monkeypatch.setattr(os, "listdir", lambda path: listed.append(path) or listdir(path))

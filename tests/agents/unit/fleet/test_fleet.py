@@ -27,11 +27,11 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import (
-    Agent,
     Fleet,
     InboxSummary,
     MailCountStatus,
     MailNoticeFailure,
+    RegistryEntry,
     RegistryLockPhase,
     RegistryLockState,
     RegistryReadResult,
@@ -286,7 +286,7 @@ def test_entry_fields_of_the_wrong_type_count_as_missing() -> None:
         "last_seen": {},
         "note": 3,
     }
-    assert parse_agent("a", odd) == Agent("a")
+    assert parse_agent("a", odd) == RegistryEntry("a")
 
 
 def test_liveness_follows_the_configured_time_limit() -> None:

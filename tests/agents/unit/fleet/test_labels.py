@@ -13,7 +13,7 @@ from sot_tui.fleet.queries import agent_names, filters
 from sot_tui.fleet.queries.agent_names import resolve_agent
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
+from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
 from sot_tui.verbs.shared import agent_lookup
 from tests.agents.unit.fleet.sample_agents import session
 from tests.support.screens.fleets import agents, entry, fleet
@@ -36,7 +36,7 @@ def fleet_of(*parts, host="box", joined=None):
     sessions = {make_conversation_key(part): part for part in parts if isinstance(part, Session)}
     return Fleet(
         host=host,
-        registry_entries={part.handle: part for part in parts if isinstance(part, Agent)},
+        registry_entries={part.handle: part for part in parts if isinstance(part, RegistryEntry)},
         rows={part.id: part for part in parts if isinstance(part, RowSnapshot)},
         sessions=sessions | (joined or {}),
     )
@@ -50,7 +50,7 @@ def listed(*parts, **more):
 @pytest.mark.parametrize("tier", names.TIERS)
 @pytest.mark.parametrize("folder", ["shop", "a project with a rather long name"])
 def test_agent_with_a_derived_address_is_named_after_its_folder(host, tier, folder):
-    entry = Agent(names.derive_handle(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
+    entry = RegistryEntry(names.derive_handle(f"/src/{folder}", host, tier), host.lower(), root=f"/src/{folder}")
     assert listed(entry, host=host.lower()) == [folder]
     assert listed(entry, host="another") == [folder]
 
@@ -59,7 +59,7 @@ def test_agent_with_a_derived_address_is_named_after_its_folder(host, tier, fold
     ("handle", "name"), [("reviewer", "reviewer"), ("shop-reviewer-box", "shop-reviewer"), ("box", "box")]
 )
 def test_chosen_address_is_kept_as_the_name(handle, name):
-    assert listed(Agent(handle, "box", root="/src/shop")) == [name]
+    assert listed(RegistryEntry(handle, "box", root="/src/shop")) == [name]
 
 
 @pytest.mark.parametrize("folder", ["/src/shop", "/src/shop/web"])
@@ -70,13 +70,13 @@ def test_name_stays_when_a_session_is_titled_cleared_or_joins(folder):
     assert listed(session._replace(name="coupons", title="Coupons")) == before
     assert listed(session._replace(id="cccc-3333", name="shop-17")) == before
     for handle in ("shop-box", "shop-term2-box"):
-        assert listed(Agent(handle, "box", root="/src/shop"), joined={handle: session}) == before
+        assert listed(RegistryEntry(handle, "box", root="/src/shop"), joined={handle: session}) == before
 
 
 @pytest.mark.parametrize(("handle", "name"), [("shop-cx-box", "shop"), ("reviewer", "reviewer")])
 def test_name_stays_when_a_terminal_joins(handle, name):
     row = ROW._replace(handle=handle)
-    assert listed(row) == listed(row, Agent(handle, "box", row.id, root=row.root)) == [name]
+    assert listed(row) == listed(row, RegistryEntry(handle, "box", row.id, root=row.root)) == [name]
 
 
 @pytest.mark.guard
@@ -103,9 +103,9 @@ def test_name_that_is_an_address_means_that_agent():
         ((SHOP, SHOP._replace(id="other", pid=14101)), ["shop~4101", "shop~14101"]),
         ([CODEX._replace(id=name, channel=BY_SERVER) for name in ("t-0001", "t-0002")], ["shop~0001", "shop~0002"]),
         ((SHOP, SHOP._replace(id="other", folder="/old/shop")), ["src/shop", "old/shop"]),
-        ((Agent("shop-atlas", "atlas", root="/srv/shop"), SHOP), ["shop@atlas", "shop"]),
-        ((Agent("shop-box", "box", root="/src/shop"), SHOP), ["shop-box", "shop"]),
-        ((Agent("shop", "box", root="/src/shop"), ROW), ["shop", "shop~9f31"]),
+        ((RegistryEntry("shop-atlas", "atlas", root="/srv/shop"), SHOP), ["shop@atlas", "shop"]),
+        ((RegistryEntry("shop-box", "box", root="/src/shop"), SHOP), ["shop-box", "shop"]),
+        ((RegistryEntry("shop", "box", root="/src/shop"), ROW), ["shop", "shop~9f31"]),
     ],
 )
 def test_clashing_names_are_made_unique_and_commands_find_them(parts, expected, home):
@@ -118,8 +118,8 @@ def test_clashing_names_are_made_unique_and_commands_find_them(parts, expected, 
 def test_names_show_no_host_if_the_declared_host_differs_from_the_one_in_addresses(machine):
     root = "/src/worktrees/shop-wt-coupons"
     row = ROW._replace(label="shop-wt-coupons", root=root, handle=names.derive_handle(root, machine, 1))
-    outside = Agent(f"notes-term-{names.build_handle_host_suffix(machine)}", "box", root="/src/notes")
-    elsewhere = Agent(f"api-{machine}", "atlas", root="/srv/api")
+    outside = RegistryEntry(f"notes-term-{names.build_handle_host_suffix(machine)}", "box", root="/src/notes")
+    elsewhere = RegistryEntry(f"api-{machine}", "atlas", root="/srv/api")
     fleet = fleet_of(row, outside, elsewhere)._replace(address_host=machine)
     assert sorted(labels.get_display_names_by_key(fleet).values()) == [f"api-{machine}", "notes", "shop/coupons"]
 
@@ -133,7 +133,7 @@ def test_names_and_order_stay_when_one_of_two_agents_restarts_and_joins(folder, 
 
     first = SHOP._replace(folder=folder, terminal="pts/3")
     other = other._replace(folder=folder)
-    entry = Agent("shop-term-box", "box", root="/src/shop")
+    entry = RegistryEntry("shop-term-box", "box", root="/src/shop")
     restarted = fleet_of(entry, other, joined={entry.handle: first._replace(pid=5000)})
     assert shown(restarted) == shown(fleet_of(first, other))
 

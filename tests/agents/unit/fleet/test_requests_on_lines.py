@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.fleet import needs, session_matching
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import KEYS, Agent, Fleet, PendingAgentRequest, RowSnapshot
+from sot_tui.fleet.values import KEYS, Fleet, PendingAgentRequest, RegistryEntry, RowSnapshot
 
 
 def session(pid, since):
@@ -22,7 +22,7 @@ def session(pid, since):
 
 @pytest.mark.parametrize("times", [(1.0, 2.0), (2.0, 1.0)])
 def test_handle_stays_with_its_process_when_its_conversation_is_open_twice(times):
-    fleet = Fleet(host="box", registry_entries={"shop": Agent("shop", host="box")})
+    fleet = Fleet(host="box", registry_entries={"shop": RegistryEntry("shop", host="box")})
     sessions = [session(10, times[0]), session(20, times[1])]
     lines = session_matching.match_sessions_to_agents(fleet, sessions, {"shop": HandleSessionLink("same", pid=10)}, 3.0)
     assert {key: one.pid for key, one in lines.items()} == {"shop": 10, "session:claude:same": 20}

@@ -10,7 +10,7 @@ from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import SESSION_FILES_SERVICE, Turn, TurnTracker, list_settled_needs
-from sot_tui.fleet.values import Agent, Fleet, InboxSummary, RowSnapshot, ServiceFailure, State
+from sot_tui.fleet.values import Fleet, InboxSummary, RegistryEntry, RowSnapshot, ServiceFailure, State
 from tests.agents.unit.fleet.sample_agents import session
 from tests.support.state_scene import LIMIT, NOW, make_entry, make_fleet, make_row, stamp
 
@@ -33,7 +33,9 @@ def outside(state, since, key="session:claude:s"):
 
 def joined(fleet, since=0, **fields):
     stamp = format_timestamp(NOW + since)
-    return fleet._replace(registry_entries={"api": Agent("api", "box", last_seen=stamp, status_at=stamp, **fields)})
+    return fleet._replace(
+        registry_entries={"api": RegistryEntry("api", "box", last_seen=stamp, status_at=stamp, **fields)}
+    )
 
 
 WORKING = (1, in_terminals("working", 1), "started working")

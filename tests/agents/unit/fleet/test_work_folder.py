@@ -5,10 +5,10 @@ import pytest
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Agent, Fleet, RowSnapshot
+from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
 
 ROW = RowSnapshot("ws-1", "shop", "shop", "/link/shop", "codex", "ready", "shop-box", is_agent=True)
-AGENT = Agent("shop-box", "box", ROW.id, root="/src/shop")
+AGENT = RegistryEntry("shop-box", "box", ROW.id, root="/src/shop")
 
 
 @pytest.mark.parametrize(

@@ -28,11 +28,11 @@ from sot_tui.engine.fleet_events import (
     apply_event_to_fleet,
 )
 from sot_tui.fleet.values import (
-    Agent,
     EngineRole,
     Fleet,
     InboxSummary,
     MailCountStatus,
+    RegistryEntry,
     RegistryLockPhase,
     RegistryLockState,
 )
@@ -47,7 +47,7 @@ HELD = RegistryLockState(
 FREE = RegistryLockState(RegistryLockPhase.FREE)
 VIEWS = EngineRoleDecided(EngineRole.VIEWER, "pid 4 runs it")
 UNREAD = RegistryLoadFailed(missing=False, reason="it is empty")
-READ = RegistryLoaded(MappingProxyType({"a": Agent("a")}), 1, 10.0)
+READ = RegistryLoaded(MappingProxyType({"a": RegistryEntry("a")}), 1, 10.0)
 
 
 def lines(*events: FleetEvent) -> list[EventLogLineContent]:

@@ -18,10 +18,10 @@ from sot_tui.engine.fleet_events import (
     apply_event_to_fleet,
 )
 from sot_tui.fleet.values import (
-    Agent,
     Fleet,
     InboxSummary,
     MailCountStatus,
+    RegistryEntry,
     RegistryLockPhase,
     RegistryLockState,
     RegistryReadResult,
@@ -30,8 +30,8 @@ from sot_tui.fleet.values import (
     State,
 )
 
-ANNA = Agent("anna", state=State.IDLE)
-BEA = Agent("bea", state=State.WORKING)
+ANNA = RegistryEntry("anna", state=State.IDLE)
+BEA = RegistryEntry("bea", state=State.WORKING)
 HELD = RegistryLockState(RegistryLockPhase.HELD, record="box:m:b:n:1:2", holder="box pid 1 start 2", age_s=0.1)
 
 
@@ -42,7 +42,7 @@ def folded(*events: FleetEvent, start: Fleet | None = None) -> Fleet:
     return fleet
 
 
-def read(*agents: Agent, at: float = 10.0) -> RegistryLoaded:
+def read(*agents: RegistryEntry, at: float = 10.0) -> RegistryLoaded:
     return RegistryLoaded(MappingProxyType({one.handle: one for one in agents}), 1, at)
 
 

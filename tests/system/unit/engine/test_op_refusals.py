@@ -20,7 +20,7 @@ from sot_tui.engine.control_socket.ops.request import OpContext, OpRequest
 from sot_tui.engine.control_socket.ops.table import build_op_table
 from sot_tui.engine.mail.filer import InboxDeliverySuccess
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.values import Agent, Fleet, RowSnapshot, ServiceFailure
+from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot, ServiceFailure
 from sot_tui.wire import client as wire
 from tests.support.control_client import ControlClient, request_like_script
 from tests.support.fake_row_supervisor import FakeRowSupervisor
@@ -214,7 +214,7 @@ async def test_relayed_input_does_not_pile_up_if_the_terminal_stops_reading():
 def test_change_whose_order_leaves_out_an_agent_is_refused():
     with pytest.raises(json_values.JsonDecodingError):
         fleet_deltas.apply_fleet_delta(
-            Fleet(registry_entries={"a": Agent("a"), "b": Agent("b")}), {"agents": {"order": ["a"]}}
+            Fleet(registry_entries={"a": RegistryEntry("a"), "b": RegistryEntry("b")}), {"agents": {"order": ["a"]}}
         )
 
 

@@ -42,7 +42,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
-from sot_tui.fleet.values import Agent, EngineRole
+from sot_tui.fleet.values import EngineRole, RegistryEntry
 from tests.support.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home
@@ -78,7 +78,7 @@ async def do(one: InProcessDaemon, command: str, **fields: object) -> Any:
 
 
 async def test_fleet_matches_list_json_and_has_its_revision(one: InProcessDaemon) -> None:
-    agents = {"web": Agent("web", host="atlas")}
+    agents = {"web": RegistryEntry("web", host="atlas")}
     one.engine.fleet = one.engine.fleet._replace(registry_entries=agents, revision=41)
     said = await request_like_script(one.path, "tui.fleet", {})
     assert said["revision"] == 41
