@@ -90,7 +90,7 @@ def is_shared_server(argv: Sequence[str]) -> bool:
 
 
 def list_account_folders(definition: AgentDefinition, environ: Mapping[str, str]) -> dict[str, str]:
-    """Return the config folders of the user's additional accounts (logins) for one agent, by account name."""
+    """Return the config folders of the user's additional accounts for one agent, by account name."""
     from sot_tui.comm.names import is_file_safe_handle  # noqa: PLC0415  (capsules import this module but must not load comm)
 
     folder = expand_home(definition.accounts, environ)

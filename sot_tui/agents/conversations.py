@@ -1,4 +1,4 @@
-"""Tracks the current conversation of each agent terminal (row), and whether it can be resumed.
+"""Tracks the current conversation of each terminal, and whether it can be resumed.
 
 The conversation's id is stored in `conversation.<agent>` in the terminal's state folder. It is written when the agent
 starts, and replaced when a hook or the engine sees a newer id. The path of the config folder that the agent really used
@@ -57,7 +57,7 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
 
 
 def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
-    """Store the id of the conversation that is open in an agent terminal (row). Raises OSError.
+    """Store the id of the conversation that is open in a terminal. Raises OSError.
 
     For a new id, also save the agent's extra command-line arguments, so that they can be looked up by that id later.
     """
@@ -88,7 +88,7 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
 def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra command-line arguments with which a conversation last ran. Raises OSError.
 
-    The state folders of all agent terminals (rows) are searched, even those of removed terminals.
+    The state folders of all terminals are searched, even those of removed terminals.
     """
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
@@ -177,7 +177,7 @@ def set_config_folder_variable(definition: AgentDefinition, environ: dict[str, s
 
 
 def find_conversation_for_legacy_row(definition: AgentDefinition, folder: str, root: str, created: float) -> str:
-    """Find the conversation of an agent terminal (row) whose saved state is in format 1, which stored no id.
+    """Find the conversation of a terminal whose saved state is in format 1, which stored no id.
 
     The result is the newest conversation that is in the terminal's working directory, was written after the terminal
     was created, and begins with the start prompt that sot-tui sent back then. Returns "" if there is none.

@@ -1,7 +1,7 @@
 """Collects a program's title, progress and status escape sequences, and derives the agent's state from them. No I/O.
 
-The process that hosts a terminal (the capsule) collects the raw values but does not interpret them, because it keeps
-running old code after an upgrade and does not read the user's agent definitions.
+The capsule collects the raw values but does not interpret them, because it keeps running old code after an upgrade and
+does not read the user's agent definitions.
 """
 
 from __future__ import annotations

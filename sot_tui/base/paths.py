@@ -1,4 +1,4 @@
-"""The paths of sot-tui's own files, outside the shared messaging folder (comm home).
+"""The paths of sot-tui's own files, outside the comm home.
 
 The config folder is `$XDG_CONFIG_HOME/sot` or `~/.config/sot`. The state root is `$XDG_STATE_HOME/sot` or
 `~/.local/state/sot`. Our own files go in `tui/` under the state root; the comm home holds only the files that the
@@ -121,7 +121,7 @@ def make_folder(disk: Disk, path: str) -> None:
 
 
 def row_config_folder(environ: Mapping[str, str], host: str) -> str:
-    """Return the folder of the files that define a machine's agent terminals (rows)."""
+    """Return the folder of the files that define a machine's terminals."""
     return f"{config_folder(environ)}/workspaces-{host}"
 
 
@@ -131,7 +131,7 @@ def usage_data_folder(environ: Mapping[str, str]) -> str:
 
 
 def row_folder(environ: Mapping[str, str], row_id: str) -> str:
-    """Return the state folder of one agent terminal (row). Its contents are kept when the terminal restarts."""
+    """Return the state folder of one terminal. Its contents are kept when the terminal restarts."""
     return f"{daemon_state_folder(environ)}/workspaces/{row_id}"
 
 

@@ -320,7 +320,7 @@ def is_orphan_adopted_by_capsule(name: str, child: int) -> bool:
 
 
 def is_capsule_command(argv: Sequence[str]) -> bool:
-    """Return whether a command line is that of an agent terminal's host process (capsule).
+    """Return whether a command line is that of an agent terminal's capsule.
 
     The protocol recognizes a capsule by argv[0], but Homebrew's and python.org's Pythons overwrite argv[0]. So any
     Python that runs the capsule's module counts too.
@@ -338,7 +338,7 @@ def parse_capsule_folder(argv: Sequence[str]) -> str:
 
 
 def find_row_id_of_process(pid: int) -> str | UnknownProcessInfo:
-    """Return the id of the agent terminal (row) in which a process started, even if the process has detached.
+    """Return the id of the terminal in which a process started, even if the process has detached.
 
     Returns "" only if the process is known to have started outside every agent terminal.
     """

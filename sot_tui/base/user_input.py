@@ -62,7 +62,7 @@ def is_truthy_env_value(text: str) -> bool:
 
 
 def parse_handle(text: str, known: Iterable[str] = ()) -> str:
-    """Strip the `@` from a typed address (handle) and correct its case to match one in `known`.
+    """Strip the `@` from a typed address and correct its case to match one in `known`.
 
     Raises UsageError if several match.
     """

@@ -32,7 +32,7 @@ class EntryUpdated(NamedTuple):
 
 
 class EntryUpdateDiscarded(NamedTuple):
-    """The registry was not updated, because the entry is missing or belongs to another agent terminal (row)."""
+    """The registry was not updated, because the entry is missing or belongs to another terminal."""
 
     reason: str
 

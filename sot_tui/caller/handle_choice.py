@@ -1,4 +1,4 @@
-"""Chooses the address (handle) that a joining session registers. It writes nothing.
+"""Chooses the address that a joining session registers. It writes nothing.
 
 Unless an address is requested, it is the one in the session's identity file, or else one derived from the project
 (VRB-02). An address that belongs to an agent terminal can only be registered from inside that terminal (HLD-01).
@@ -29,7 +29,7 @@ class HandleChoice(NamedTuple):
 
 
 def candidate_handles(context: SessionIdentity, requested: str) -> Iterator[str]:
-    """Lazily yield every address (handle) that this session might register."""
+    """Lazily yield every address that this session might register."""
     if requested:
         yield requested
         return
@@ -40,7 +40,7 @@ def candidate_handles(context: SessionIdentity, requested: str) -> Iterator[str]
 
 
 def _get_handle_from_self_file(context: SessionIdentity) -> str:
-    """Return the address in this project's identity (self) file, even if another terminal or project now holds it."""
+    """Return the address in this project's identity file, even if another terminal or project now holds it."""
     if context.name:
         return context.name
     return context.self_file.handle if context.held_by_row or context.taken_by_project else ""

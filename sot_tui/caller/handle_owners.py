@@ -1,4 +1,4 @@
-"""Determines which project owns a messaging address (handle).
+"""Determines which project owns a messaging address.
 
 The address's registry entry decides, if there is one. Otherwise the address is still reserved for a project if that
 project has a terminal created with it, an identity file that names it, or mail in its inbox.

@@ -1,4 +1,4 @@
-"""Resolves an address (handle) that was typed with `@` or in a different letter case (docs/internals/departures.md).
+"""Resolves an address that was typed with `@` or in a different letter case (docs/internals/departures.md).
 
 Handles are case-sensitive (NAM-03), so `Docs` and `docs` can be two agents. A spelling that is or was in use is never
 corrected to another.
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def resolve_handle_spelling(home: CommHome, snapshot: Registry | RegistryReadFailed, text: str) -> str:
-    """Return a typed address (handle) as it is spelled in the registry. Raises UsageError if several match."""
+    """Return a typed address as it is spelled in the registry. Raises UsageError if several match."""
     name = user_input.parse_handle(text)
     if not isinstance(snapshot, Registry) or name in snapshot.entries_by_handle:
         return name

@@ -1,8 +1,8 @@
-"""Works out who this process is: its project, its agent terminal (row) and its address (handle).
+"""Works out who this process is: its project, its terminal and its address.
 
-To use an address, a process needs an identity file (self file) that names this project, and at most one agent among its
-ancestors (SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). The checks fail closed: a
-process is refused if its identity file or ancestors cannot be read, and an address that the registry assigns to another
+To use an address, a process needs an identity file that names this project, and at most one agent among its ancestors
+(SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). The checks fail closed: a process
+is refused if its identity file or ancestors cannot be read, and an address that the registry assigns to another
 terminal is not used. This module never sends a message or registers an address.
 """
 
@@ -58,7 +58,7 @@ class UserIdentityFileAndProject(NamedTuple):
 
 
 class SelfFile(NamedTuple):
-    """The location and contents of a self file: the file that stores a session's address (handle) and project."""
+    """The location and contents of a self file: the file that stores a session's address and project."""
 
     path: str
     row: str
@@ -219,13 +219,13 @@ def explain_why_cannot_send(context: SessionIdentity) -> str | None:
 
 
 def write_self_file(home: CommHome, path: str, handle: str, project: Project) -> None:
-    """Atomically write a session's identity (self) file with its three lines: handle, repo and root."""
+    """Atomically write a session's identity file with its three lines: handle, repo and root."""
     temp_path = f"{path}.tmp.{home.procs.pid()}.{home.procs.next_temp_file_number()}"
     home.disk.replace(temp_path, path, f"{handle}\nrepo={project.repo}\nroot={project.root}\n".encode())
 
 
 def remove_self_file(home: CommHome, path: str) -> None:
-    """Remove a session's identity (self) file if it exists."""
+    """Remove a session's identity file if it exists."""
     with suppress(FileNotFoundError):
         home.disk.unlink(path)
 
@@ -375,7 +375,7 @@ def _load_self_file(home: CommHome, self_file: SelfFile, raw_host: str, project:
 
 
 def _read_self_file_bytes(home: CommHome, path: str) -> bytes | None:
-    """Return the bytes of an identity (self) file; None if it does not exist."""
+    """Return the bytes of an identity file; None if it does not exist."""
     try:
         return read_first_bytes(home.disk, path, MAX_SELF_FILE_BYTES)
     except FileNotFoundError:
@@ -388,7 +388,7 @@ def _read_self_file_bytes(home: CommHome, path: str) -> bytes | None:
 
 
 def read_self_file_handle(home: CommHome, path: str) -> str:
-    """Return the address stored in an identity (self) file; empty if there is none. Raises UnreadableError."""
+    """Return the address stored in an identity file; empty if there is none. Raises UnreadableError."""
     data = _read_self_file_bytes(home, path) or b""
     return "" if is_self_file_damaged(data) else parse_self_file(data).handle
 
@@ -495,7 +495,7 @@ def _explain_why_not_this_projects_address(
 
 
 def _upgrade_legacy_self_file(home: CommHome, context: SessionIdentity) -> SessionIdentity:
-    """Rewrite an old-format identity (self) file so that it includes the project root."""
+    """Rewrite an old-format identity file so that it includes the project root."""
     self_file = context.self_file
     project = context.project
     # The file has one field on each line, so it cannot hold such a path.

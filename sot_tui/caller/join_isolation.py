@@ -1,8 +1,8 @@
 """Lets a session register an address without taking over another session's (docs/internals/departures.md).
 
 This matters in terminals that sot-tui did not start. The protocol stores the address for all of them in one identity
-file (self file), and each registration overwrites it. If the file names another project, its contents are first moved
-to a file for that project. If another session of this project uses it, the new session gets its own file and address.
+file, and each registration overwrites it. If the file names another project, its contents are first moved to a file for
+that project. If another session of this project uses it, the new session gets its own file and address.
 """
 
 from __future__ import annotations
@@ -161,7 +161,7 @@ def _switch_to_private_self_file(
 
 
 def _is_handle_in_use(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> bool:
-    """Return whether an address (handle) belongs to another running agent, or to another open terminal."""
+    """Return whether an address belongs to another running agent, or to another open terminal."""
     if not names.is_file_safe_handle(handle) or handle_links.is_handle_used_by_this_session(home, environ, handle):
         return False
     return (

@@ -100,7 +100,7 @@ def register_session(
     request: JoinRequest,
     pin: UserIdentityFileAndProject | None = None,
 ) -> JoinSuccess | JoinFailure:
-    """Register an address (handle) in sot-comm. The rules are the same for agents, terminals and the dashboard user.
+    """Register an address in sot-comm. The rules are the same for agents, terminals and the dashboard user.
 
     Raises the same errors as `identity.resolve_identity`.
     """
@@ -312,7 +312,7 @@ def _keep_declared_wait(entry: dict[str, Any], earlier: object, request: JoinReq
 def _create_inbox_and_self_file(
     home: CommHome, context: SessionIdentity, handle: str, snapshot: Registry, notes: tuple[str, ...]
 ) -> JoinSuccess | JoinFailure:
-    """Create the inbox and identity (self) file for an address that has just been registered."""
+    """Create the inbox and identity file for an address that has just been registered."""
     self_file = context.self_file
     inbox = home.inbox_path(handle)
     try:
@@ -352,7 +352,7 @@ class LeaveSuccess(NamedTuple):
 
 
 class LeaveFailure(NamedTuple):
-    """The session's registry entry or identity (self) file could not be removed."""
+    """The session's registry entry or identity file could not be removed."""
 
     message: str
     notes: tuple[str, ...] = ()
@@ -361,7 +361,7 @@ class LeaveFailure(NamedTuple):
 def unregister_session(home: CommHome, context: SessionIdentity) -> LeaveSuccess | LeaveFailure:
     """Remove this session's registry entry and then its identity file. The inbox and read cursor are kept.
 
-    An entry that another project or agent terminal (row) has since taken over is left alone.
+    An entry that another project or terminal has since taken over is left alone.
     """
     if context.row:
         scratch.remove_file(home, scratch.pending_join_marker_name(context.row))
@@ -395,7 +395,7 @@ def unregister_session(home: CommHome, context: SessionIdentity) -> LeaveSuccess
 def remove_other_sessions_entry(
     home: CommHome, context: SessionIdentity, handle: str, environ: Mapping[str, str] = os.environ
 ) -> LeaveSuccess | LeaveFailure:
-    """Unregister another session's address (handle), without deleting that session's files.
+    """Unregister another session's address, without deleting that session's files.
 
     If the address is registered to an agent terminal, it is removed only if the daemon confirms that no terminal holds
     it any more.

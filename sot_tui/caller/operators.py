@@ -1,4 +1,4 @@
-"""Identifies the addresses of human users (operator handles), and stops agent sessions from using them.
+"""Identifies the addresses of human users, and stops agent sessions from using them.
 
 An address counts as a user's if a dashboard has stored it in its identity file, on any machine that shares the message
 folder. The address's name proves nothing, because a repository may be called `operator`.

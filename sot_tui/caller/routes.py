@@ -70,7 +70,7 @@ def send_message(
     broadcast: bool = False,
     environ: Mapping[str, str] = os.environ,
 ) -> SendSuccess | SendFailure:
-    """Send `msg` from the verified handle `sender` to the address (handle) `to`.
+    """Send `msg` from the verified handle `sender` to the address `to`.
 
     `broadcast` marks it as a broadcast copy.
 

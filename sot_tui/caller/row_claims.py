@@ -1,4 +1,4 @@
-"""Asks the daemon whether a messaging address (handle) belongs to an agent terminal, and reports new addresses.
+"""Asks the daemon whether a messaging address belongs to an agent terminal, and reports new addresses.
 
 Only processes inside a terminal may read mail at that terminal's address or register it (HLD-01). The daemon's answer
 overrides the registry. If the daemon does not answer, the terminal named in the registry keeps the address.
@@ -52,7 +52,7 @@ NO_RULINGS = AddressAvailabilityReport({})
 def query_handle_availability(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handles: Iterable[str]
 ) -> AddressAvailabilityReport:
-    """Ask the local daemon, for each address (handle), whether it belongs to an agent terminal.
+    """Ask the local daemon, for each address, whether it belongs to an agent terminal.
 
     If the daemon does not answer for one address, the remaining ones are not asked about.
     """
@@ -100,7 +100,7 @@ def find_terminal_holding_address(
 
 
 def report_handle_to_daemon(home: CommHome, environ: Mapping[str, str], context: SessionIdentity, handle: str) -> str:
-    """Tell the daemon the address of this agent terminal (row). Returns a warning if that fails, otherwise ""."""
+    """Tell the daemon the address of this terminal. Returns a warning if that fails, otherwise ""."""
     warning = f"comm-join.sh: WARNING — this shell's identity names row '{context.row}' but "
     consequence = f"the daemon won't learn '@{handle}' until the next comm-session-start."
     lookup = endpoints.find_local_daemon(home, environ)

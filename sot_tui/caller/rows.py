@@ -1,4 +1,4 @@
-"""A client for the daemon's requests that list, create and destroy agent terminals (rows).
+"""A client for the daemon's requests that list, create and destroy terminals.
 
 Each function sends one request (docs/reference/socket.md). A refusal raises `TerminalRequestFailure` with the daemon's
 own message. If a request that changes something gets no answer, its outcome is reported as unknown. Authorization is up
@@ -148,20 +148,20 @@ def list_terminals(daemon: DaemonRequestSettings) -> list[DaemonTerminalInfo]:
 
 
 def create_terminal(daemon: DaemonRequestSettings, request: Mapping[str, Any]) -> tuple[str, list[str]]:
-    """Ask the daemon to create an agent terminal (row), and return its id and any warnings."""
+    """Ask the daemon to create a terminal, and return its id and any warnings."""
     timeout = daemon.timeout + DESTROY_SECS  # it asks the user's shell, and may remove an ended agent
     response = _send_terminal_change_request(daemon._replace(timeout=timeout), "workspace.create", request)
     return response["workspace_id"], [sanitize_line(str(text)) for text in response.get("warnings") or ()]
 
 
 def destroy_terminal(daemon: DaemonRequestSettings, row: str) -> None:
-    """Ask the daemon to stop an agent and remove its terminal (row)."""
+    """Ask the daemon to stop an agent and remove its terminal."""
     with_long_timeout = daemon._replace(timeout=max(daemon.timeout, DESTROY_SECS))
     _send_terminal_change_request(with_long_timeout, "workspace.destroy", {"workspace_id": row})
 
 
 def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: float) -> None:
-    """Wait until an agent terminal (row) is ready."""
+    """Wait until a terminal is ready."""
     clock = daemon.home.clock
     deadline = clock.monotonic() + timeout
     while True:
@@ -179,7 +179,7 @@ def wait_until_terminal_ready(daemon: DaemonRequestSettings, row: str, timeout: 
 
 
 def type_line_into_terminal(daemon: DaemonRequestSettings, row: str, line: str, origin: str) -> str:
-    """Type a line into an agent terminal (row) and press Enter. Returns whether the daemon says Enter was sent."""
+    """Type a line into a terminal and press Enter. Returns whether the daemon says Enter was sent."""
     import base64  # noqa: PLC0415  (only needed here)
 
     data = base64.b64encode(line.encode("utf-8", "replace")).decode()
@@ -202,7 +202,7 @@ def run_engine_command(daemon: DaemonRequestSettings, name: str, /, **fields: ob
 
 
 def _send_terminal_change_request(daemon: DaemonRequestSettings, op: str, request: Mapping[str, Any]) -> dict[str, Any]:
-    """Send the daemon a request that changes an agent terminal (row). A successful response has the terminal's id."""
+    """Send the daemon a request that changes a terminal. A successful response has the terminal's id."""
     response = _send_daemon_request(daemon, op, request)
     if get_str(response, "workspace_id"):
         return response

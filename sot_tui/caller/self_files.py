@@ -1,4 +1,4 @@
-"""Parses and audits identity files (self files), which store a session's messaging address and its project.
+"""Parses and audits identity files, which store a session's messaging address and its project.
 
 If an identity file names the wrong project, its terminal's mail goes to the wrong reader. The audit detects this by
 comparing the terminal name in the file's name with the `repo=` line inside it. A suffix or path that was added to make
@@ -32,7 +32,7 @@ MAX_SELF_FILE_BYTES = 1 << 16
 class SlugProjectMatchKind(Enum):
     """The result of comparing an identity file's name with the project recorded in that file.
 
-    The name contains the terminal's short name (slug), which normally matches the project.
+    The name contains the terminal's slug, which normally matches the project.
     """
 
     AGREES = "agree"
@@ -58,7 +58,7 @@ class SelfFileProjectCheckResult(NamedTuple):
 
 
 class SelfFileContents(NamedTuple):
-    """The contents of a session's identity (self) file. Legacy formats lack `root`, or both `repo` and `root`."""
+    """The contents of a session's identity file. Legacy formats lack `root`, or both `repo` and `root`."""
 
     handle: str
     repo: str
@@ -66,7 +66,7 @@ class SelfFileContents(NamedTuple):
 
 
 def parse_self_file(data: bytes) -> SelfFileContents:
-    """Parse a session's identity (self) file. If a key appears twice, the first line wins."""
+    """Parse a session's identity file. If a key appears twice, the first line wins."""
     handle, *lines = data.decode("utf-8", "replace").split("\n")
     fields: dict[str, str] = {}
     for line in lines:
@@ -77,9 +77,9 @@ def parse_self_file(data: bytes) -> SelfFileContents:
 
 
 def is_self_file_damaged(data: bytes) -> bool:
-    """Return whether an identity (self) file lacks its project root, yet is not in a legacy format.
+    """Return whether an identity file lacks its project root, yet is not in a legacy format.
 
-    The legacy formats are an address (handle) alone, or a handle with `repo=`.
+    The legacy formats are an address alone, or a handle with `repo=`.
     """
     claim = parse_self_file(data)
     lines = data.removesuffix(b"\n").count(b"\n") + 1
@@ -112,7 +112,7 @@ def read_owning_project(home: CommHome, environ: Mapping[str, str], handle: str)
 
 
 def record_owning_project(home: CommHome, environ: Mapping[str, str], handle: str, root: str) -> None:
-    """Record which project owns an address (handle). Write errors are ignored."""
+    """Record which project owns an address. Write errors are ignored."""
     record = os.fsencode(home.path) + b"\0" + root.encode("utf-8", "replace")
     with suppress(OSError):
         home.replace_file(_owner_record_path(environ, handle), record)
@@ -123,7 +123,7 @@ def _owner_record_path(environ: Mapping[str, str], handle: str) -> str:
 
 
 def check_identity_file_projects(home: CommHome) -> list[SelfFileProjectCheckResult]:
-    """Check that each identity (self) file names the right project, in name order. Raises OSError on a read error."""
+    """Check that each identity file names the right project, in name order. Raises OSError on a read error."""
     try:
         files = sorted(home.disk.listdir(home.session_identity_files_folder))
     except FileNotFoundError:

@@ -82,7 +82,7 @@ class _SpawnRefused(SotError):
 def spawn_agent(
     home: CommHome, environ: Mapping[str, str], context: SessionIdentity, request: SpawnRequest
 ) -> TerminalCommandSuccess | TerminalCommandFailure:
-    """Create an agent terminal (row) for the project in a folder, and wait until it is ready.
+    """Create a terminal for the project in a folder, and wait until it is ready.
 
     Raises UsageError if a timeout environment variable is invalid.
 
@@ -280,7 +280,7 @@ def explain_unavailable_handle(snapshot: Registry, owners: AddressOwnerLookup, h
 
 
 class SpawnPlan(NamedTuple):
-    """The validated project, address and label of an agent terminal (row) that is about to be created."""
+    """The validated project, address and label of a terminal that is about to be created."""
 
     project: Project
     host: str

@@ -1,15 +1,15 @@
 """Registers a starting session with the messaging system (sot-comm), and builds the instructions that it receives.
 
-If an agent terminal (row) has lost its address to another one, it prints `@<h> moved to row <id>` and registers again
-(HLD-18). A session outside any agent terminal skips an address that a terminal holds, without printing the protocol's
-MISMATCH notice (HLD-12). An identity file that names another project is overwritten only if `SOT_COMM_NAME` is set.
+If a terminal has lost its address to another one, it prints `@<h> moved to row <id>` and registers again (HLD-18). A
+session outside any agent terminal skips an address that a terminal holds, without printing the protocol's MISMATCH
+notice (HLD-12). An identity file that names another project is overwritten only if `SOT_COMM_NAME` is set.
 
 Every start ends with a `BOOTSTRAP-ARM` line. Despite that name, the session has nothing to set up: the daemon notifies
 the terminal of new mail.
 
-A session in an agent terminal (row) joins when it starts. It keeps its address (handle) when its context is compacted
-or cleared, with no further setup (CAS-02). Any other session gets the instructions only if it has already joined, so
-that an ordinary session never gets an address that it did not ask for.
+A session in a terminal joins when it starts. It keeps its address when its context is compacted or cleared, with no
+further setup (CAS-02). Any other session gets the instructions only if it has already joined, so that an ordinary
+session never gets an address that it did not ask for.
 """
 
 from __future__ import annotations
@@ -167,7 +167,7 @@ def _start_session_with_retries(
 
 
 def retry_pending_registration(home: CommHome, environ: Mapping[str, str], cwd: str, row: str) -> tuple[str, ...]:
-    """Retry a session's unfinished registration (join). Returns lines for stderr.
+    """Retry a session's unfinished registration. Returns lines for stderr.
 
     It waits only briefly for the lock, since the calling hook has other work.
     """

@@ -1,6 +1,6 @@
 """Automatically registers interactive Claude Code sessions that run outside the dashboard for messaging.
 
-This happens only after `sot-tui setup` has run. Each session gets its own address (handle), unless it already has one.
+This happens only after `sot-tui setup` has run. Each session gets its own address, unless it already has one.
 Non-interactive sessions (`claude -p`) get none.
 """
 

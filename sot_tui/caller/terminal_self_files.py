@@ -1,7 +1,7 @@
 """Separate identity files for sessions outside the dashboard, which would otherwise all share one file.
 
-An identity file (self file) stores a session's address and project. A file named after a process expires with that
-process. A file named after a project persists, as the shared file does.
+An identity file stores a session's address and project. A file named after a process expires with that process. A file
+named after a project persists, as the shared file does.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ def terminal_self_files_folder(environ: Mapping[str, str], host: str) -> str:
 
 
 def codex_thread_self_files_folder(environ: Mapping[str, str]) -> str:
-    """Return the folder with the identity (self) files of the threads on Codex's shared server."""
+    """Return the folder with the identity files of the threads on Codex's shared server."""
     return f"{paths.tui_state_folder(environ)}/threads"
 
 
 def agent_self_file_path(home: CommHome, environ: Mapping[str, str], host: str) -> str:
-    """Return the identity (self) file path of the agent that runs this process; empty if no agent does."""
+    """Return the identity file path of the agent that runs this process; empty if no agent does."""
     pid, variable = handle_links.find_ancestor_agent(home.procs.pid())
     # Another agent may have inherited the variable from a Claude Code further up.
     claude = environ.get(_AGENT_PID_VARIABLE, "") if variable == catalog.DEFAULT.session_variable else ""
@@ -59,7 +59,7 @@ def has_agent_ancestor(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def terminal_self_file_path(home: CommHome, environ: Mapping[str, str], host: str, root: str) -> str:
-    """Return the identity (self) file path for this terminal and a project; empty if the terminal is unknown."""
+    """Return the identity file path for this terminal and a project; empty if the terminal is unknown."""
     name = _make_pid_and_start_time_key(home, str(os.getsid(0)))
     if not name:
         return ""

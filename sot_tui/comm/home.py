@@ -42,7 +42,7 @@ _PRIVATE_PREFIXES = (
 
 
 class CommHome(NamedTuple):
-    """The shared messaging folder (comm home): its file paths, and the disk, clock and process lookups to use.
+    """The comm home: its file paths, and the disk, clock and process lookups to use.
 
     Tests replace those three with fakes.
     """
@@ -63,7 +63,7 @@ class CommHome(NamedTuple):
 
     @property
     def lock_manager_file_path(self) -> str:
-        """Path of the file in which the main machine (hub) records which file locking system protects the inboxes."""
+        """Path of the file in which the hub records which file locking system protects the inboxes."""
         return f"{self.path}/inbox-lock-manager"
 
     @property
@@ -76,7 +76,7 @@ class CommHome(NamedTuple):
 
     @property
     def session_identity_files_folder(self) -> str:
-        """Folder of the identity files, which record the address (handle) of each agent session."""
+        """Folder of the identity files, which record the address of each agent session."""
         return f"{self.path}/self"
 
     @property

@@ -7,8 +7,8 @@ writer left (RT1-04), and returns only after flushing its own line (RT1-03). If 
 to its earlier length, measured by seeking (RT1-05).
 
 Readers take a shared lock if their machine is allowed to write to inboxes (RDR-01). If the lock is busy, they must try
-again later (RDR-04). On any other lock error, they report it and read without the lock (RDR-08). The new read position
-(cursor) is computed from the bytes that were read, not from a second read (RDR-03).
+again later (RDR-04). On any other lock error, they report it and read without the lock (RDR-08). The new cursor is
+computed from the bytes that were read, not from a second read (RDR-03).
 """
 
 from __future__ import annotations
@@ -250,7 +250,7 @@ class ReadPositionNotSaved(NamedTuple):
 def save_read_position(
     home: CommHome, handle: str, batch: UnreadMessageBatch
 ) -> ReadPositionSaved | ReadPositionNotSaved:
-    """Mark the messages in `batch` as read, by saving the inbox's read position (cursor) just after them.
+    """Mark the messages in `batch` as read, by saving the inbox's cursor just after them.
 
     The inbox is not read again. An empty batch changes nothing.
     """

@@ -1,9 +1,9 @@
 """The inbox lock: a flock on `inbox/<handle>.lock`, acquired with a timeout.
 
-Every wait has a deadline (WAI-01). How we wait depends on the file locking system (lock manager). With `nfs4 ...` we
-poll at 15-25 ms intervals, because a blocked NFSv4 client can keep sleeping after the lock is free (WAI-02, WAI-03).
-With `local ...` or `none@...` a release wakes the waiter, so we block in a thread (WAI-04). That thread is abandoned at
-the deadline, and releases the lock at once if it gets it later.
+Every wait has a deadline (WAI-01). How we wait depends on the file lock manager. With `nfs4 ...` we poll at 15-25 ms
+intervals, because a blocked NFSv4 client can keep sleeping after the lock is free (WAI-02, WAI-03). With `local ...` or
+`none@...` a release wakes the waiter, so we block in a thread (WAI-04). That thread is abandoned at the deadline, and
+releases the lock at once if it gets it later.
 
 Lock files are opened read-write, since NFS needs read access for a shared lock (RDR-02), and are never unlinked.
 """

@@ -1,12 +1,12 @@
 """Finds the mount that holds a folder, and tells whether reads and file locks on it can be trusted.
 
 Some file systems return outdated file contents. A dead process's lock may be removed only if the mount that holds the
-message folder (comm home) never does (PRF-04). With stacked mounts, the topmost one counts. A mount that is unreadable
-or of an unknown type is not trusted.
+comm home never does (PRF-04). With stacked mounts, the topmost one counts. A mount that is unreadable or of an unknown
+type is not trusted.
 
-Writers that use different file locking systems (lock managers) do not exclude each other. So the main machine (hub)
-names its lock manager in the file `inbox-lock-manager` (RT1-06), and each writer compares its own with line 1 of that
-file (RT1-11). A machine never replaces that file if another machine wrote it.
+Writers that use different file lock managers do not exclude each other. So the hub names its lock manager in the file
+`inbox-lock-manager` (RT1-06), and each writer compares its own with line 1 of that file (RT1-11). A machine never
+replaces that file if another machine wrote it.
 """
 
 from __future__ import annotations
@@ -169,7 +169,7 @@ class InboxLockManagerRecord(NamedTuple):
 
 
 def identify_file_locking_system(home: CommHome) -> str:
-    """Name the file locking system (lock manager) that this machine uses for the inboxes.
+    """Name the file lock manager that this machine uses for the inboxes.
 
     The result is `nfs4 <export>` for NFSv4 with server-side locks, and `local <machine id>` for a local Linux disk.
     Anything else gives `none@<machine id>`, or bare `none` if the machine has no id.
@@ -222,7 +222,7 @@ class LockManagerCheckResult(NamedTuple):
 
 
 def write_lock_manager_file_if_hub(home: CommHome, *, named_hub: bool) -> LockManagerCheckResult:
-    """If this is the main machine (hub), record its file locking system in the `inbox-lock-manager` file.
+    """If this is the hub, record its file locking system in the `inbox-lock-manager` file.
 
     This machine is the hub if `named_hub` is true, or if the message folder is on its local disk (RT1-12). Pass
     `named_hub=True` if the list of machines names this one as the hub, or if there is no list. Other machines write
@@ -255,7 +255,7 @@ def is_on_local_disk(home: CommHome) -> bool:
 
 
 def format_no_machine_id_error(home: CommHome) -> str:
-    """Return the error message for a main machine (hub) that cannot deliver messages because it has no machine id."""
+    """Return the error message for a hub that cannot deliver messages because it has no machine id."""
     return (
         f"this hub has no machine id, so it cannot own the inbox lock record at {home.lock_manager_file_path}: "
         "give this machine a machine id (/etc/machine-id on Linux), then restart the daemon"
@@ -263,7 +263,7 @@ def format_no_machine_id_error(home: CommHome) -> str:
 
 
 def format_foreign_lock_manager_error(home: CommHome, record: InboxLockManagerRecord, own_manager: str) -> str:
-    """Return the error for a main machine (hub) that finds an `inbox-lock-manager` file written by another machine.
+    """Return the error for a hub that finds an `inbox-lock-manager` file written by another machine.
 
     It cannot deliver messages until this is fixed.
     """
@@ -276,7 +276,7 @@ def format_foreign_lock_manager_error(home: CommHome, record: InboxLockManagerRe
 
 
 def format_lock_manager_mismatch(home: CommHome, record: InboxLockManagerRecord | None, own_manager: str) -> str:
-    """Return the error shown when the main machine (hub) cannot lock inboxes in the agreed way (RT1-23).
+    """Return the error shown when the hub cannot lock inboxes in the agreed way (RT1-23).
 
     `record` is the `inbox-lock-manager` file, which names the file locking system that all writers must use.
     `own_manager` is the system that this machine uses.

@@ -1,4 +1,4 @@
-"""Validates and derives agent addresses (handles), host names and workspace slugs.
+"""Validates and derives agent addresses, host names and workspace slugs.
 
 An agent's address names its repository, not its task (NAM-01). It has the form `<base>-<host>`, with letter case
 preserved (NAM-03). `<base>` is the project folder's name, limited to 20 characters of `[A-Za-z0-9._-]` (NAM-04).
@@ -77,7 +77,7 @@ def get_case_preserved_host_name(environ: Mapping[str, str], procs: ProcessInfoP
 
 
 def sanitize_name_for_handle(name: str, limit: int) -> str:
-    """Restrict `name` to the characters allowed in an address (handle), and truncate it to `limit`.
+    """Restrict `name` to the characters allowed in an address, and truncate it to `limit`.
 
     Each run of other characters becomes one dash, except at the ends. An empty result becomes `x`.
     """
@@ -115,7 +115,7 @@ def derive_handle_base(folder_name: str) -> str:
 
 
 def derive_handle(root: str, host: str, tier: int) -> str:
-    """Build the address (handle) for an agent in the project at `root` on the machine named `host`.
+    """Build the address for an agent in the project at `root` on the machine named `host`.
 
     `tier` selects the form, and the caller tries the next tier if another project has the address. Tier 1 is
     `<base>-<host>`, where `<base>` comes from the project folder's name. Tier 2 is `<base>-<parentdir>-<host>`. Tier 3
@@ -133,7 +133,7 @@ def derive_handle(root: str, host: str, tier: int) -> str:
 
 
 def resolve_users_own_handle(host: str, configured: str) -> str:
-    """Return the user's own address (handle): the `configured` one, or `operator-<host>` by default.
+    """Return the user's own address: the `configured` one, or `operator-<host>` by default.
 
     Raises RefusedError if the configured value is not a valid handle.
     """

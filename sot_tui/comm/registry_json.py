@@ -55,7 +55,7 @@ else:
 
 
 class RegistryEntries(_Entries):
-    """The registry's entries by address (handle), each parsed on first access.
+    """The registry's entries by address, each parsed on first access.
 
     An entry that was accessed may be modified in place and is serialized again. The others are written back verbatim.
     """
@@ -99,13 +99,13 @@ class RegistryEntries(_Entries):
     def get_raw_json_of_unparsed_entries(self) -> dict[str, str]:
         """Return the unparsed JSON text of each agent's registry entry that has not been accessed yet.
 
-        The result is keyed by the agent's address (handle). Each text has the form `"handle": {...}`.
+        The result is keyed by the agent's address. Each text has the form `"handle": {...}`.
         """
         opened = self._opened
         return {name: text for name, text in self._members.items() if text is not None and name not in opened}
 
     def serialize_entries(self) -> dict[str, str]:
-        """Return the JSON text (`"handle": {...}`) to write for each entry, by address (handle)."""
+        """Return the JSON text (`"handle": {...}`) to write for each entry, by address."""
         members: dict[str, Any] = self._members.copy()  # entries without source text get theirs below
         for handle, entry in self._opened.items():
             members[handle] = _serialize_entry(handle, entry)
@@ -120,7 +120,7 @@ class Registry(NamedTuple):
 
     @property
     def entries_by_handle(self) -> MutableMapping[str, Any]:
-        """The entries by address (handle), in file order. An entry written by another program may not be an object."""
+        """The entries by address, in file order. An entry written by another program may not be an object."""
         agents: MutableMapping[str, Any] = self.document["agents"]
         return agents
 

@@ -1,8 +1,8 @@
 """Caches the unread count of each large inbox, so that the next count reads only the appended lines.
 
 An inbox changes only at its end, by an append or a truncation (RT1-04, RT1-05). So a cached count stays valid while
-three things are unchanged: the file's identity, the stored read position (cursor), and the last bytes that were
-counted. The cache is in memory only. On a miss, everything is counted again.
+three things are unchanged: the file's identity, the stored cursor, and the last bytes that were counted. The cache is
+in memory only. On a miss, everything is counted again.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The interface from the UI to the engine: a snapshot of all agents (the fleet), and commands.
+"""The interface from the UI to the engine: the fleet, and commands.
 
 Only immutable values cross this interface, so the UI also works with an engine in another process. A change
 notification carries no data: a listener reads `fleet`. An expected failure, such as a refused send or a busy inbox, is
@@ -83,7 +83,7 @@ class EngineClient(Protocol):
         ...
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Open a live view of an agent terminal (row) on this machine, by its id."""
+        """Open a live view of a terminal on this machine, by its id."""
         ...
 
 

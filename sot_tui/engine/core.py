@@ -150,7 +150,7 @@ class EngineCore:
         self.apply_event(LogOnlyEvent(topic, text, succeeded, at))
 
     def update_fleet(self, **fields: object) -> None:
-        """Replace fields of the state snapshot (fleet), and call the listeners if it changed. Mappings are copied."""
+        """Replace fields of the fleet, and call the listeners if it changed. Mappings are copied."""
         self.apply_event(FleetFieldsUpdated(fields))
 
     def apply_event(self, event: FleetEvent) -> None:

@@ -1,4 +1,4 @@
-"""Events that change the snapshot of all agents (the fleet), and the pure function that applies one.
+"""Events that change the fleet, and the pure function that applies one.
 
 To simply replace fields, no event is needed: call `core.update_fleet(away=True)`. An event class exists where a change
 needs logic or a line in the event log. Only a change that the user can see raises the fleet's revision number and calls
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 @frozen
 class FleetFieldsUpdated:
-    """An event that replaces named fields of the snapshot of all agents (the fleet)."""
+    """An event that replaces named fields of the fleet."""
 
     fields: Mapping[str, Any]
 
@@ -120,7 +120,7 @@ FleetEvent: TypeAlias = (
 
 
 def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
-    """Return the snapshot of all agents (the fleet) as it is after an event.
+    """Return the fleet as it is after an event.
 
     Its revision number goes up only if the user can see the change.
     """

@@ -266,7 +266,7 @@ class Engine:
             self.core.log_event(*line)
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Open a live view of an agent terminal (row). It connects to the terminal's process, bypassing the engine."""
+        """Open a live view of a terminal. It connects to the terminal's process, bypassing the engine."""
         from sot_tui.engine.terminals.open_terminal import open_terminal_viewer  # noqa: PLC0415  (not needed to draw the first list)
 
         return await open_terminal_viewer(self._home.disk, self._environ, row, self.core.pool.run)
@@ -416,7 +416,7 @@ class Engine:
             server.close()
 
     async def _maintain_hub_link(self, mark_healthy: Callable[[], None]) -> None:
-        """Stay connected to the machine that relays mail (the hub), and deliver the mail that arrives from it.
+        """Stay connected to the hub, and deliver the mail that arrives from it.
 
         The connection is made only if this machine needs one.
         """

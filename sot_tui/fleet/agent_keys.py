@@ -24,7 +24,7 @@ _PROCESS = "process:"
 
 
 def make_terminal_agent_id(row: str) -> str:
-    """Return the id of the agent in the terminal (row) with this id."""
+    """Return the id of the agent in the terminal with this id."""
     return f"{_ROW}{row}"
 
 

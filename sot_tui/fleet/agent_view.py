@@ -110,7 +110,7 @@ class AgentView(_AgentParts):
 
     @property
     def address(self) -> str:
-        """The agent's mail address (handle); empty if it is not registered."""
+        """The agent's mail address; empty if it is not registered."""
         return self.entry.handle
 
     @property

@@ -42,7 +42,7 @@ _VERSION_LIMIT = 1 << 53
 
 
 def serialize_fleet(fleet: Fleet, now: float, marks: UserMarks | None = None) -> dict[str, Any]:
-    """Serialize the whole state of all agents (the fleet).
+    """Serialize the whole state of all agents.
 
     Agents are in list order, with those that need the user first.
     """

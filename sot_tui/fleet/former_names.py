@@ -64,7 +64,7 @@ def find_data_under_old_host_or_path(
 def find_dashboard_state_folders(home: CommHome, state: str) -> dict[str, str]:
     """Find the folders that hold the user's drafts or record of opened messages.
 
-    Returns each folder's path, mapped to the mail folder (comm home) whose messages it is about.
+    Returns each folder's path, mapped to the comm home whose messages it is about.
     """
     home_by_folder = {}
     for folder in _list_folder(home, state):
@@ -76,7 +76,7 @@ def find_dashboard_state_folders(home: CommHome, state: str) -> dict[str, str]:
 
 
 def resolves_to_current_mail_folder(home: CommHome, state: str, old: str) -> bool:
-    """Return whether the path `old` resolves to the current mail folder (comm home).
+    """Return whether the path `old` resolves to the current comm home.
 
     If a symlink at `get_mail_folder_redirect_path` records that the folder has moved, that link is followed too.
     """
@@ -91,7 +91,7 @@ def resolves_to_current_mail_folder(home: CommHome, state: str, old: str) -> boo
 def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]) -> bool:
     """Carry snoozes and lists of unopened mail over to the mail folder's new path, after it has moved.
 
-    Both are stored by the path of the mail folder (comm home). Returns whether anything changed. Raises OSError.
+    Both are stored by the path of the comm home. Returns whether anything changed. Raises OSError.
     """
     migrated = False
     for path, current_key in _list_snooze_and_unopened_mail_files(home, environ).items():
@@ -170,14 +170,14 @@ def _find_previous_home_folders(home: CommHome, environ: Mapping[str, str], host
 def _list_snooze_and_unopened_mail_files(home: CommHome, environ: Mapping[str, str]) -> dict[str, str]:
     """Return {file path: key of the current mail folder's entry} for the snooze file and the unopened-mail file.
 
-    Both files hold one entry per mail folder (comm home), but they spell its path differently.
+    Both files hold one entry per comm home, but they spell its path differently.
     """
     unopened = f"{paths.tui_state_folder(environ)}/{unopened_mail.FILE}"
     return {paths.snoozed_agents_file_path(environ): home.path, unopened: home.disk.real_path(home.path)}
 
 
 def _read_snooze_or_unopened_mail_file(home: CommHome, path: str) -> dict[str, dict[str, object]]:
-    """Read a snooze or unopened-mail file, keyed by mail folder (comm home).
+    """Read a snooze or unopened-mail file, keyed by comm home.
 
     A damaged file yields nothing, so migration never overwrites it.
     """
@@ -189,7 +189,7 @@ def _get_redirect_if_mail_folder_moved(home: CommHome, state: str, old: str) -> 
 
 
 def get_mail_folder_redirect_path(state: str, old: str) -> str:
-    """Return the path of the symlink that records where a mail folder (comm home) has moved."""
+    """Return the path of the symlink that records where a comm home has moved."""
     from hashlib import sha256  # noqa: PLC0415  (only after a move)
 
     return f"{state}/moved-{sha256(old.encode(errors='backslashreplace')).hexdigest()[:16]}"

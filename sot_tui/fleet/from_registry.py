@@ -64,7 +64,7 @@ def parse_registry_agents(snapshot: Registry, previous: ParsedRegistryAgents = _
 
 
 def get_user_mail_address(host: str, settings: Config) -> str:
-    """Return the user's own mail address (handle) on this machine, or "" if the configured one is invalid."""
+    """Return the user's own mail address on this machine, or "" if the configured one is invalid."""
     try:
         return names.resolve_users_own_handle(host, settings.get_str("operator"))
     except RefusedError:

@@ -247,7 +247,7 @@ def get_name_before_disambiguation(fleet: Fleet, agent: AgentView) -> str:
 
 @lru_cache(8192)
 def _strip_host_suffix(handle: str, hosts: tuple[str, ...]) -> str:
-    """Remove the machine's name from the end of an agent's mail address (handle).
+    """Remove the machine's name from the end of an agent's mail address.
 
     `hosts` are the names of that machine. In an address, a long or unusual name is truncated and followed by a hash.
     """
@@ -265,7 +265,7 @@ def _compile_host_suffix_pattern(hosts: tuple[str, ...]) -> re.Pattern[str]:
 
 @lru_cache(8192)
 def _is_generated_handle(handle: str, hosts: tuple[str, ...], root: str) -> bool:
-    """Return whether an agent's address (handle) was generated from its folder name rather than chosen by the user."""
+    """Return whether an agent's address was generated from its folder name rather than chosen by the user."""
     stem = _strip_host_suffix(handle, hosts)
     folder = os.path.basename(root)
     base = names.derive_handle_base(folder)
@@ -331,8 +331,8 @@ def _get_folder_agent_is_named_after(agent: AgentView) -> str:
 def _rank_agent_for_name_conflict(agent: AgentView, name: str) -> int:
     """Rank agents that share a name, to decide which keeps it without a suffix. The lowest rank wins.
 
-    The order is: an agent whose address (handle) matches the name, an agent in a sot-tui terminal, a session running
-    elsewhere, a leftover registry entry.
+    The order is: an agent whose address matches the name, an agent in a sot-tui terminal, a session running elsewhere,
+    a leftover registry entry.
     """
     if agent.is_user or agent.wire_key == name:
         return 0

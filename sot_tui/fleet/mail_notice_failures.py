@@ -1,8 +1,8 @@
 """Stores why agents with unread mail have not been notified, so that `explain` can show it without the daemon.
 
-The daemon writes one JSON object under the state root. It is keyed by mail folder path, then by address (handle), and
-holds each reason with its start time. A file that the daemon has not refreshed for a few of its checks is ignored as
-abandoned. The file is informational only, and is not part of the mail folder.
+The daemon writes one JSON object under the state root. It is keyed by mail folder path, then by address, and holds each
+reason with its start time. A file that the daemon has not refreshed for a few of its checks is ignored as abandoned.
+The file is informational only, and is not part of the mail folder.
 """
 
 from __future__ import annotations

@@ -69,7 +69,7 @@ class InboxLockScan(NamedTuple):
 
 
 def scan_inbox_locks(home: CommHome) -> InboxLockScan:
-    """Find the processes that hold or wait for the inbox locks in a mail folder (comm home)."""
+    """Find the processes that hold or wait for the inbox locks in a comm home."""
     mono = home.clock.monotonic()
     if sys.platform != "linux":
         return InboxLockScan(unknown="this system does not tell who holds a file lock", mono=mono)

@@ -76,7 +76,7 @@ def match_sessions_to_agents(
 def _match_container_sessions(
     fleet: Fleet, matched: Mapping[str, Session], unmatched: list[Session], conversations: Mapping[str, str], now: float
 ) -> list[tuple[RowSnapshot, Session]]:
-    """Pair agent terminals (rows) that have no session with sessions that run in containers.
+    """Pair terminals that have no session with sessions that run in containers.
 
     `conversations` maps row ids to conversation ids.
     """

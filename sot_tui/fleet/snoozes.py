@@ -26,7 +26,7 @@ FILE_LIMIT = 1 << 22
 
 
 class StoredSnoozes(NamedTuple):
-    """The agents that the user has snoozed, for one mail folder (comm home)."""
+    """The agents that the user has snoozed, for one comm home."""
 
     by_handle: Mapping[str, AgentStateWhenSnoozed]
     error: str = ""
@@ -47,7 +47,7 @@ def read_snoozes(home: CommHome, environ: Mapping[str, str]) -> StoredSnoozes:
 def write_snoozes(home: CommHome, environ: Mapping[str, str], by_handle: Mapping[str, AgentStateWhenSnoozed]) -> str:
     """Store which agents the user has snoozed. Returns an error message, or "" on success.
 
-    The snoozes stored for other mail folders (comm homes) are preserved.
+    The snoozes stored for other comm homes are preserved.
     """
     file = _snooze_file(home, environ)
     try:

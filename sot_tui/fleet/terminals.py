@@ -1,4 +1,4 @@
-"""Describes the program in one of sot-tui's terminals (rows). No I/O."""
+"""Describes the program in one of sot-tui's terminals. No I/O."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def get_terminal_program_name(row: RowSnapshot | None) -> str:
 
 
 def classify_terminal_program(row: RowSnapshot | None) -> str:
-    """Return whether a terminal (row) runs an "agent", a "shell" or a "command"."""
+    """Return whether a terminal runs an "agent", a "shell" or a "command"."""
     program = get_terminal_program_name(row)
     if program == "shell":
         return "shell"
@@ -36,7 +36,7 @@ def classify_terminal_program(row: RowSnapshot | None) -> str:
 
 
 def describe_how_program_ended(row: RowSnapshot | None) -> str:
-    """Describe how the program in a terminal (row) ended. Returns "" if it is not known to have ended."""
+    """Describe how the program in a terminal ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
     why = row.start_error or row.end_reason

@@ -1,8 +1,8 @@
 """Tracks messages to the user that `sot-tui poll` has listed but the user has not opened yet.
 
-The inbox's read position (cursor) cannot track this, because it moves past all messages as soon as they are listed. So
-a JSON file lists their inbox lines, grouped by the mail folder's real path and then by recipient address. The file is
-in sot-tui's state folder, outside the mail folder. If it is unreadable, mail is still accessible.
+The inbox's cursor cannot track this, because it moves past all messages as soon as they are listed. So a JSON file
+lists their inbox lines, grouped by the mail folder's real path and then by recipient address. The file is in sot-tui's
+state folder, outside the mail folder. If it is unreadable, mail is still accessible.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def read_unopened_messages(home: CommHome, own_state: str) -> dict[str, tuple[Un
 def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[str, Sequence[UnopenedMessage]]) -> None:
     """Store the messages that were listed but not opened. Raises UnreadableError.
 
-    Those stored for other mail folders (comm homes) are preserved.
+    Those stored for other comm homes are preserved.
     """
     file = _unopened_file(home, own_state)
     unopened = {

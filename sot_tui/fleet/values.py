@@ -256,7 +256,7 @@ class PendingAgentRequest(NamedTuple):
     session: str
     """The session id; the row id for an on-screen dialog; the sender's handle for mail."""
     channel: str
-    """The channel through which the request is answered. Released windows and `--json` know it by this name."""
+    """The channel through which the request is answered."""
     since: float
     kind: str
     title: str
@@ -458,13 +458,9 @@ class RegistryLockRemoval(NamedTuple):
 
 @json_keys(message="sentence", service="duty")
 class ServiceFailure(NamedTuple):
-    """An ongoing failure of one of the engine's services.
-
-    `service` is the service's name, and `message` is the error message for the user.
-    """
+    """An ongoing failure of one of the engine's services."""
 
     service: str
-    """The name of the service that failed. Released windows read it under this name."""
     message: str
     since: float
 
@@ -489,7 +485,7 @@ class MailNoticeFailure(NamedTuple):
 
 
 class EngineRole(Enum):
-    """Whether an engine runs the services that write to the shared mail folder (comm home), or only reads."""
+    """Whether an engine runs the services that write to the comm home, or only reads."""
 
     HOST = "host"
     """Runs the services: sends the operator's heartbeat, polls, files messages and clears flags."""
@@ -547,23 +543,15 @@ class Fleet(NamedTuple):
     live_secs: float = LIVE_SECS
     doubt_secs: float = DOUBT_SECS
     snoozes: Mapping[str, AgentStateWhenSnoozed] = MappingProxyType({})
-    """The snoozes, by handle. Each applies only while the agent's state and mail are unchanged.
-
-    Released windows read them under this name.
-    """
+    """The snoozes, by handle. Each applies only while the agent's state and mail are unchanged."""
     role: EngineRole = EngineRole.HOST
-    """The engine's role. Released windows read it under this name; code usually asks `is_host`."""
     read_only_reason: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
     event_count: int = 0
-    """The number of events logged so far."""
     rows: Mapping[str, RowSnapshot] = MappingProxyType({})
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""
     mail_notice_failures: Mapping[str, MailNoticeFailure] = MappingProxyType({})
-    """The mail notice failures, by handle: why an agent has not been told of its unread mail.
-
-    Released windows read them under this name.
-    """
+    """Why an agent has not been told of its unread mail, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
     session_links: Mapping[str, HandleSessionLink] = MappingProxyType({})
@@ -629,7 +617,7 @@ class Fleet(NamedTuple):
         return self.role is EngineRole.HOST
 
     def get_mail(self, handle: str) -> InboxSummary:
-        """Return the mail counts of an address (handle), or an empty summary if its inbox has not been counted."""
+        """Return the mail counts of an address, or an empty summary if its inbox has not been counted."""
         return self.mail.get(handle, _NO_MAIL)
 
     def has_allowed(self, requests: Iterable[PendingAgentRequest]) -> bool:

@@ -1,4 +1,4 @@
-"""Deduplicates turn-finished (completion) events, so that each finished turn is pushed once.
+"""Deduplicates turn-finished events, so that each finished turn is pushed once.
 
 The first event for a turn leaves a record (a claim), keyed by agent program, session, event kind and completion id
 (NCL-02). Later events with that key are duplicates. A claim lasts 24 hours (NCL-05), and a duplicate does not renew it

@@ -98,7 +98,7 @@ def encode_summary_request(
 ) -> bytes | None:
     """Encode the JSON line for the summary program's stdin. Return None if the text is invalid or too long.
 
-    `label` is the session's current label (its push title).
+    `label` is the session's current label.
     """
     # Encoding fails for a lone surrogate, which JSON input can contain.
     try:
@@ -123,8 +123,8 @@ def encode_summary_request(
 def parse_summary_response(data: bytes, status: int, label: str = "", *, refresh: bool = False) -> GeneratedPushSummary:
     """Parse the summary program's output and exit status. Anything unexpected becomes an error result.
 
-    The output may contain a new session label (the push title) only if `refresh` is true. It must contain one if
-    `refresh` is true and the current `label` is empty.
+    The output may contain a new session label only if `refresh` is true. It must contain one if `refresh` is true and
+    the current `label` is empty.
     """
     fields = frames.parse_json_line(data, len(data))
     # `isinstance` would accept True, which equals 1.

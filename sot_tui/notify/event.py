@@ -74,7 +74,7 @@ class NotifyEvent(NamedTuple):
 
 
 def get_notify_kind_for_agent_event(harness: str, source_event: str, notification_type: str) -> str:
-    """Convert the event name that an agent program (harness) uses to the matching kind of `NotifyEvent`."""
+    """Convert the event name that an agent program uses to the matching kind of `NotifyEvent`."""
     if harness == PI:
         return COMPLETION if source_event == TURN_COMPLETE else IGNORED
     if source_event == STOP:

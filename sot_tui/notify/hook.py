@@ -2,7 +2,7 @@
 
 The JSON is in Claude Code's hook format or the notify protocol's own. Each payload is converted only once (NFR-14).
 Only the first JSON value is read, and unknown keys are ignored. Errors name the broken rule in a fixed message and
-never include the payload. The conversion is chosen by the agent program (harness) that sent it, not by its format.
+never include the payload. The conversion is chosen by the agent program that sent it, not by its format.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class NotifyHookPayload(NamedTuple):
 
 
 def validate_agent_name(name: str) -> str:
-    """Return the name of the agent program (harness) given on the command line, which may be empty.
+    """Return the name of the agent program given on the command line, which may be empty.
 
     Raises InvalidHookPayload if the name is unknown.
     """

@@ -78,7 +78,7 @@ class SessionLabelStoreError(RefusedError):
 
 
 class SessionLabelRecord(NamedTuple):
-    """The stored title (label) of a session's push notifications. Its fields are declared in the order saved."""
+    """The stored title of a session's push notifications. Its fields are declared in the order saved."""
 
     version: int
     harness: str
@@ -96,7 +96,7 @@ class SessionLabelRecord(NamedTuple):
 
 
 class SessionLabelUpdatePlan(NamedTuple):
-    """A session's current label (its push title), and whether to generate a new one."""
+    """A session's current label, and whether to generate a new one."""
 
     label: str = ""
     refresh: bool = False
@@ -133,7 +133,7 @@ def read_label_record(home: CommHome, state_dir: str, harness: str, session: str
 
 
 class SessionLabelStore:
-    """Stores each session's label (its push title).
+    """Stores each session's label.
 
     Call `count_turn_and_plan_label_update` before generating a turn's summary, and `save_generated_label` afterwards.
     """

@@ -57,7 +57,7 @@ _TOAST_SECS = 6.0
 
 
 class FleetChanged(Message):
-    """Posted when the engine has a newer snapshot of all agents (the fleet). The handler reads the latest one."""
+    """Posted when the engine has a newer snapshot of all agents. The handler reads the latest one."""
 
     def can_replace(self, message: Message) -> bool:
         """Return True for another `FleetChanged`, so that Textual merges queued ones into a single message."""

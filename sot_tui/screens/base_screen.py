@@ -1,8 +1,8 @@
 """Base classes for all screens and dialogs: shared window state, key bindings and update hooks.
 
-`refresh_from_agent_snapshot` tells a screen that there is a newer snapshot of all agents (the fleet), which the screen
-then reads. `refresh_on_clock_tick` is called every second, or less often while the list is idle. A screen redraws only
-the parts that changed.
+`refresh_from_agent_snapshot` tells a screen that there is a newer snapshot of all agents, which the screen then reads.
+`refresh_on_clock_tick` is called every second, or less often while the list is idle. A screen redraws only the parts
+that changed.
 """
 
 from __future__ import annotations

@@ -435,7 +435,7 @@ class MachineState:
         self.show_command_result(outcome)
 
     async def wait_until_terminal_listed(self, row: str) -> bool:
-        """Wait until a newly started agent terminal (row) is in the list, so that the next key press goes to it."""
+        """Wait until a newly started terminal is in the list, so that the next key press goes to it."""
         return await self.poll_briefly_until_true(lambda: row in self.fleet.rows)
 
     async def poll_briefly_until_true(self, condition: Callable[[], bool]) -> bool:

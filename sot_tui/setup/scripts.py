@@ -1,6 +1,6 @@
 """Installs the `comm-*.sh` scripts into the message folder's `bin/`, and maps each to its subcommand.
 
-Each script is a stub that runs the local `sot-tui`, because many machines can share one message folder (comm home).
+Each script is a stub that runs the local `sot-tui`, because many machines can share one comm home.
 
 The installer manages `bin/` and `VERSION` (LAY-02). It lists its scripts in `bin/.sot-comm-installed`, and on an
 upgrade deletes only the listed scripts that the new release no longer has (UPG-02). Files that other programs installed

@@ -1,4 +1,4 @@
-"""`sot-tui despawn`: stop an agent, and remove its terminal (row) from the daemon and the registry.
+"""`sot-tui despawn`: stop an agent, and remove its terminal from the daemon and the registry.
 
 See docs/reference/socket.md.
 """

@@ -1,4 +1,4 @@
-"""`sot-tui join`: register this session under an address (handle) for messages (VRB-02 to VRB-05)."""
+"""`sot-tui join`: register this session under an address for messages (VRB-02 to VRB-05)."""
 
 from __future__ import annotations
 

@@ -55,7 +55,7 @@ def text_after(argv: list[str]) -> int:
 
 
 def _publish_notice_through_hub(is_send: bool, text: str) -> ExitCode:
-    """Publish a notice to every dashboard through the daemon on the main machine (hub).
+    """Publish a notice to every dashboard through the daemon on the hub.
 
     If there is no daemon and the message is also empty, only the missing daemon is reported. The protocol's shell
     scripts do the same.

@@ -1,4 +1,4 @@
-"""The state machine for one attempt to wake an idle agent by typing a new-mail notice (the wake line).
+"""The state machine for one attempt to wake an idle agent by typing a new-mail notice.
 
 It waits until the screen has not changed for 1.5 s (WAK-03), and types the notice. Once the input box contains only the
 notice, it sends Enter. It never sends any other key, never types the notice twice, and stops when in doubt.

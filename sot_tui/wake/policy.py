@@ -264,7 +264,7 @@ def decide_wake(
 
 
 class LastWakeRecord(NamedTuple):
-    """The daemon's in-memory record of when it last woke the agent at one address (handle)."""
+    """The daemon's in-memory record of when it last woke the agent at one address."""
 
     newest: int
     """The 1-based inbox line number of the newest unread message when the wake line was typed."""

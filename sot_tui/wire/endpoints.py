@@ -1,4 +1,4 @@
-"""Finds the addresses (endpoints) of the local daemon and of the daemon on the main machine (hub).
+"""Finds the addresses (endpoints) of the local daemon and of the daemon on the hub.
 
 An endpoint (docs/reference/socket.md) is kept as a string and parsed only to connect. Endpoints come from environment
 variables, the daemon's socket directory and `hosts.toml`; no subprocess is run. An unsupported endpoint produces one
@@ -108,7 +108,7 @@ def is_engine_listening(home: CommHome, environ: Mapping[str, str]) -> bool:
 
 
 def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:
-    """Find the endpoint through which the machine `host` reaches the daemon on the main machine (hub)."""
+    """Find the endpoint through which the machine `host` reaches the daemon on the hub."""
     notes: list[str] = []
     for name in ("SOT_RELAY_ENDPOINT", "SOT_SPAWN_ENDPOINT"):
         configured = environ.get(name, "")
@@ -126,7 +126,7 @@ def find_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointL
 
 
 def read_route_to_hub(home: CommHome, environ: Mapping[str, str], host: str) -> str | NoRouteToMachine:
-    """Return the endpoint through which `host` reaches the main machine (hub), according to `hosts.toml`.
+    """Return the endpoint through which `host` reaches the hub, according to `hosts.toml`.
 
     Returns "" if `host` is the hub itself.
     """
@@ -145,7 +145,7 @@ def read_route_to_machine(home: CommHome, environ: Mapping[str, str], host: str,
 
 
 def find_local_daemon_or_hub(home: CommHome, environ: Mapping[str, str], host: str) -> EndpointLookupResult:
-    """Find the daemon that manages the inboxes: the local one if there is one, otherwise the main machine's (hub)."""
+    """Find the daemon that manages the inboxes: the local one if there is one, otherwise the hub's."""
     own = find_local_daemon(home, environ)
     return own if own.endpoint or own.warnings else find_hub(home, environ, host)
 

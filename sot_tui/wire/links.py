@@ -1,4 +1,4 @@
-"""Rules for links: connections between the main machine (hub) and machines that keep their own inboxes.
+"""Rules for links: connections between the hub and machines that keep their own inboxes.
 
 When the hub does not know a message's recipient, it offers the message to all linked machines in parallel (RT2-03).
 Their responses are combined by taking the best one, or the earliest of equally good ones. From best to worst: success,
@@ -100,7 +100,7 @@ def combine_link_responses(
 
 
 def find_hub_link_endpoint(hosts: MachineTopology | NoRouteToMachine | None, host: str) -> SshEndpoint | None:
-    """Return the ssh endpoint that machine `host` stays connected to in order to reach the main machine (hub).
+    """Return the ssh endpoint that machine `host` stays connected to in order to reach the hub.
 
     Returns None if `host` needs no such connection. See docs/reference/socket.md.
     """
@@ -128,7 +128,7 @@ def find_unlinked_machines(
 
 
 def next_reconnect_delay(previous_delay: float, lasted_s: float) -> float:
-    """Return the seconds to wait before reconnecting to the main machine (hub).
+    """Return the seconds to wait before reconnecting to the hub.
 
     `previous_delay` is 0 on the first attempt. `lasted_s` is how long the last connection was up, or 0 if it failed.
     """
@@ -138,7 +138,7 @@ def next_reconnect_delay(previous_delay: float, lasted_s: float) -> float:
 
 
 class ExpectedHubLinks(NamedTuple):
-    """The connections to or from the main machine (hub) that a machine should have, according to `hosts.toml`."""
+    """The connections to or from the hub that a machine should have, according to `hosts.toml`."""
 
     hub: str = ""
     """The machine that it links to; empty for none."""
@@ -147,7 +147,7 @@ class ExpectedHubLinks(NamedTuple):
 
 
 def find_expected_hub_links(hosts: MachineTopology | NoRouteToMachine | None, host: str) -> ExpectedHubLinks | None:
-    """Return the connections that `host` should have with the main machine (hub), or None if it needs none.
+    """Return the connections that `host` should have with the hub, or None if it needs none.
 
     They come from `hosts.toml`. If `host` is the hub itself, they are the other machines' connections to it.
     """
@@ -162,7 +162,7 @@ def find_expected_hub_links(hosts: MachineTopology | NoRouteToMachine | None, ho
 
 
 class LinkStatus(NamedTuple):
-    """A daemon's report on its connection to the main machine (hub), and on the machines connected to it."""
+    """A daemon's report on its connection to the hub, and on the machines connected to it."""
 
     hub: str = ""
     """The machine that it links to; empty for none."""

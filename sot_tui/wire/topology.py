@@ -87,7 +87,7 @@ def find_route_to_hub(hosts: MachineTopology, host: str, runtime_dir: str) -> st
 
 
 def format_routes(hosts: MachineTopology, host: str, runtime_dir: str, local_endpoint: str) -> tuple[str, ...]:
-    """Return text lines that list how the machine `host` reaches the main machine (hub) and each other machine.
+    """Return text lines that list how the machine `host` reaches the hub and each other machine.
 
     A machine that keeps a connection (link) open to the hub reaches the others through the hub, and the hub reaches it
     through that link's socket (docs/reference/socket.md). Raises RefusedError if `host` is not listed.
@@ -120,7 +120,7 @@ def find_route_to_machine(hosts: MachineTopology, host: str, name: str, runtime_
 
 
 def link_socket_path(runtime_dir: str, host: str) -> str:
-    """Return the path of the socket on the main machine (hub) that forwards to the machine `host`.
+    """Return the path of the socket on the hub that forwards to the machine `host`.
 
     See docs/reference/socket.md.
     """

@@ -1,4 +1,4 @@
-"""What sot-tui asks of an agent that runs its conversations (threads) in a server."""
+"""What sot-tui asks of an agent that runs its conversations in a server."""
 
 from __future__ import annotations
 

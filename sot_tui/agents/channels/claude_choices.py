@@ -1,4 +1,4 @@
-"""Maps each option of a Claude Code permission dialog to the hook output (decision) that selects it. No I/O.
+"""Maps each option of a Claude Code permission dialog to the hook output that selects it. No I/O.
 
 The options keep the dialog's order. A hook's input does not list them, so they are read from the screen if possible,
 and predicted otherwise. The dialog has several variants, so a predicted option 2 (say) is a "Yes" only if option 2 is a

@@ -170,7 +170,7 @@ class _CodexHelperClient:
         self._send_request("thread/inject_items", threadId=thread, items=[note])
 
     def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
-        """Subscribe to a Codex thread (conversation) while it awaits approval, and unsubscribe afterwards.
+        """Subscribe to a Codex thread while it awaits approval, and unsubscribe afterwards.
 
         Staying subscribed would keep the thread open forever, because Codex never closes one that has a subscriber.
         """

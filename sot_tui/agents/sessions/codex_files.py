@@ -1,4 +1,4 @@
-"""Reads Codex sessions (threads) from files: the lock held while a thread is open, and the tail of the thread's log.
+"""Reads Codex sessions from files: the lock held while a thread is open, and the tail of the thread's log.
 
 The log does not record permission requests, so a tool call without a result is either running or awaiting approval. For
 sessions on Codex's shared server, the `codex_server` module can tell which.

@@ -1,4 +1,4 @@
-"""Connects to a Codex server as an extra client, to list its threads (conversations) and their pending requests.
+"""Connects to a Codex server as an extra client, to list its threads and their pending requests.
 
 A server is either shared by all Codex sessions or private to one terminal. Any client can make it run arbitrary
 commands, so sot-tui limits itself to the calls in this module. They list and read threads and their commands, answer

@@ -2,7 +2,7 @@
 
 Sessions are read from the agents' config folders, such as `~/.claude`. The scan covers each agent's default folder, and
 any folder that is named by this process's environment or by the `agent_folders` setting. It also covers the folders of
-the user's additional accounts (logins), and those of running agents that have the same `$HOME`.
+the user's additional accounts, and those of running agents that have the same `$HOME`.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _AGENTS_WITH_SESSION_FILES = {definition.key: definition for definition in (clau
 
 
 class _ProcessTerminalLocation(NamedTuple):
-    """Where a session's process runs: its terminal device, and its tmux pane or our terminal (row), if any."""
+    """Where a session's process runs: its terminal device, and its tmux pane or our terminal, if any."""
 
     ancestors: tuple[int, ...]
     """Ancestor processes that may have started this one for their own use."""
@@ -377,7 +377,7 @@ class SessionScanner:
     def _has_recent_surplus_of_codex_threads(
         self, key: tuple[str, str | int], threads: list[str], terminals: int
     ) -> bool:
-        """Return whether Codex has more open conversations (threads) than terminals, and this changed only recently.
+        """Return whether Codex has more open conversations than terminals, and this changed only recently.
 
         Codex may then still close the extra threads. "Recently" means that the threads or the number of terminals
         changed in the last `THREAD_CLOSE_SECS`. `key` names the folder or process to which the threads belong.

@@ -1,4 +1,4 @@
-"""Records which agent session and process use each mail address (handle), in one small link file per address.
+"""Records which agent session and process use each mail address, in one small link file per address.
 
 The agent registry may only hold the fields that the protocol defines, so `sot-tui join` and the hooks write these files
 to sot-tui's state folder instead. Write errors are ignored.
@@ -31,7 +31,7 @@ QUESTION_CHARS = 200
 
 
 class HandleSessionLink(NamedTuple):
-    """The agent session and process that use a mail address (handle)."""
+    """The agent session and process that use a mail address."""
 
     session: str = ""
     """The agent's id for its conversation; empty if unknown."""
@@ -77,7 +77,7 @@ def link_handle_to_session(
     joins: bool = False,
     worktree: str | None = None,
 ) -> None:
-    """Record that a mail address (handle) is used by the agent that started this process.
+    """Record that a mail address is used by the agent that started this process.
 
     If another running agent has the address, nothing is recorded unless `joins` is set. That can happen because
     terminals outside sot-tui all read their address from one shared file. Passing None for `asked` or `worktree` keeps
@@ -123,7 +123,7 @@ def _write_link(home: CommHome, environ: Mapping[str, str], handle: str, link: _
 
 
 def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
-    """Return whether an address (handle) belongs to a running agent other than the one that started this process.
+    """Return whether an address belongs to a running agent other than the one that started this process.
 
     Always False if this process runs in a terminal that sot-tui manages.
     """
@@ -137,7 +137,7 @@ def is_handle_used_by_other_agent(home: CommHome, environ: Mapping[str, str], ha
 
 
 def is_handle_used_by_this_session(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
-    """Return whether an address (handle) is already linked to the agent session in which this process runs."""
+    """Return whether an address is already linked to the agent session in which this process runs."""
     pid = find_ancestor_agent(home.procs.pid())[0]
     link = _read_link(home, environ, handle)
     return bool(pid) and link.pid == pid and not is_handle_used_by_other_codex_thread(home, environ, handle)
@@ -146,7 +146,7 @@ def is_handle_used_by_this_session(home: CommHome, environ: Mapping[str, str], h
 def is_handle_used_by_other_codex_thread(home: CommHome, environ: Mapping[str, str], handle: str) -> bool:
     """Return whether a mail address belongs to a different open conversation on this process's Codex server.
 
-    Codex's shared server runs several conversations (threads) in one process, so the pid cannot tell them apart.
+    Codex's shared server runs several conversations in one process, so the pid cannot tell them apart.
     """
     pid, variable = find_ancestor_agent(home.procs.pid())
     link = _read_link(home, environ, handle)
@@ -173,9 +173,9 @@ def _is_codex_thread_open(link: _StoredLink) -> bool:
 def read_address_to_session_links(
     home: CommHome, environ: Mapping[str, str], handles: Mapping[str, object]
 ) -> dict[str, HandleSessionLink]:
-    """Read which session and process use each of the given addresses (handles).
+    """Read which session and process use each of the given addresses.
 
-    An agent in a container runs no hooks. Its session is taken from the conversation id stored for its terminal (row).
+    An agent in a container runs no hooks. Its session is taken from the conversation id stored for its terminal.
     """
     links = {}
     directory = handle_session_links_folder(environ)
@@ -218,7 +218,7 @@ def _list_local_row_ids(home: CommHome, environ: Mapping[str, str]) -> set[str]:
 
 
 def _read_row_conversation_id(home: CommHome, environ: Mapping[str, str], row: object) -> str:
-    """Return the id of the current conversation in an agent terminal (row), or "" if it has none."""
+    """Return the id of the current conversation in a terminal, or "" if it has none."""
     if isinstance(row, str) and names.is_file_safe_handle(row):
         with suppress(OSError):
             row_folder = paths.row_folder(environ, row)

@@ -69,7 +69,7 @@ def despawn_agent(
 
 
 def _find_target_terminal(existing_rows: list[DaemonTerminalInfo], target: str) -> DaemonTerminalInfo:
-    """Find the one agent terminal (row) that `target` names: by address, then by id, then by slug or label."""
+    """Find the one terminal that `target` names: by address, then by id, then by slug or label."""
     handle = user_input.parse_handle(target)
     matches = [row for row in existing_rows if row.handle == handle]
     if not target.startswith("@") and not matches:

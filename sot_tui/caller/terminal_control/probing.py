@@ -1,7 +1,7 @@
 """Runs probes: terminals that the daemon hosts with a plain shell and no agent, for trying things out.
 
-Each probe runs in its own folder, `probe/<handle>/` in the message folder (LAY-17). Its messaging address (handle) is
-built from the probe's name and the host name, but is not registered automatically. An existing probe is reused.
+Each probe runs in its own folder, `probe/<handle>/` in the message folder (LAY-17). Its messaging address is built from
+the probe's name and the host name, but is not registered automatically. An existing probe is reused.
 """
 
 from __future__ import annotations
@@ -59,12 +59,12 @@ def run_in_probe_shell(
 
 
 def get_probe_shell_working_folder(home: CommHome, handle: str) -> str:
-    """Return the folder in which a scratch shell (probe) runs."""
+    """Return the folder in which a scratch shell runs."""
     return f"{home.path}/probe/{handle}"
 
 
 def _find_or_create_probe_terminal(home: CommHome, daemon: DaemonRequestSettings, handle: str) -> str:
-    """Return the id of the terminal (row) that runs a scratch shell (probe), creating it if needed."""
+    """Return the id of the terminal that runs a scratch shell, creating it if needed."""
     existing_rows = rows.list_terminals(daemon)
     folder = get_probe_shell_working_folder(home, handle)
     real = os.path.realpath(folder)

@@ -1,1 +1,1 @@
-"""Keeps the mail folder (comm home) set up and read: its registry, lock, inboxes and heartbeats."""
+"""Keeps the comm home set up and read: its registry, lock, inboxes and heartbeats."""

@@ -6,8 +6,8 @@ also pause for up to five minutes if such a lock exists while a dashboard is ope
 
 An agent may be idle for hours and counts as alive while it runs. Only `last_seen` of existing entries is updated: no
 entry is created, and status fields and other machines' entries are not touched. If locking, reading or writing the
-registry fails, the update is skipped (LIV-05). A warning with the addresses (handles) and the lock's message is then
-logged each minute, because messages to an agent start failing once its `last_seen` is ten minutes old.
+registry fails, the update is skipped (LIV-05). A warning with the addresses and the lock's message is then logged each
+minute, because messages to an agent start failing once its `last_seen` is ten minutes old.
 """
 
 from __future__ import annotations

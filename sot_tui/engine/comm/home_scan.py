@@ -1,4 +1,4 @@
-"""Keeps the agent registry, its lock and the unread counts up to date from the message folder (comm home).
+"""Keeps the agent registry, its lock and the unread counts up to date from the comm home.
 
 The folder is polled every 2 s, and immediately after a file event. Events can be lost, so the poll is authoritative.
 """
@@ -138,7 +138,7 @@ class MessageFolderScanner:
             )
 
     async def _wait_for_mail_folder(self, mark_healthy: Callable[[], None]) -> None:
-        """Wait until another process has created the registry's folder (comm home).
+        """Wait until another process has created the comm home.
 
         A read-only engine never creates it.
         """

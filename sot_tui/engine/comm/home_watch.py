@@ -1,4 +1,4 @@
-"""Watches the folder that holds the registry and inboxes (the comm home) for file changes.
+"""Watches the comm home for file changes.
 
 This only speeds things up: polling finds any change within two seconds. Folders are watched rather than files, because
 a watch on a file is lost when the file is replaced. The watch is not recursive, because the folder can contain project
@@ -74,7 +74,7 @@ class MailboxChangeTracker:
         self._unchanged -= {os.path.basename(path).rpartition(".")[0] for path in paths}
 
     def take_mailboxes_to_check(self, handles: Collection[str]) -> set[str]:
-        """Return the addresses (handles) whose mailboxes must be checked now, and mark them as checked."""
+        """Return the addresses whose mailboxes must be checked now, and mark them as checked."""
         self._rotation_offset += MAILBOXES_PER_SCAN
         if self._rotation_offset >= len(handles):
             self._rotation_offset = 0
@@ -93,7 +93,7 @@ async def watch_mail_folder(
     mark_healthy: Callable[[], None],
     mailboxes: MailboxChangeTracker | None = None,
 ) -> None:
-    """Call `changed` after each file change in the mail folder (comm home).
+    """Call `changed` after each file change in the comm home.
 
     Returns if a watched folder is replaced or the watcher ends. The caller should then start watching again.
     """

@@ -1,4 +1,4 @@
-"""Creates missing files in the shared mail folder (comm home).
+"""Creates missing files in the comm home.
 
 If the folder has moved, also recovers data such as drafts that was saved under its old path.
 """
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class MailFolderInitializer:
-    """Keeps the mail folder (comm home) set up. Sets `initialized` after the first attempt, even a failed one."""
+    """Keeps the comm home set up. Sets `initialized` after the first attempt, even a failed one."""
 
     def __init__(self, core: EngineCore) -> None:
         self._core = core

@@ -52,7 +52,7 @@ class RegistryAndLockReader:
         return event
 
     def _check_mail_folder_exists(self) -> str:
-        """Return an error message if the registry's folder (comm home) is missing or not a folder; otherwise ""."""
+        """Return an error message if the comm home is missing or not a folder; otherwise ""."""
         try:
             mode = self._home.disk.stat_following_links(self._home.path).st_mode
         except FileNotFoundError:

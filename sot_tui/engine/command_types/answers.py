@@ -1,4 +1,4 @@
-"""Commands that answer, clear or snooze an agent's request for the user's attention (a need)."""
+"""Commands that answer, clear or snooze an agent's request for the user's attention."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class RemoveStaleAddress(Command[CommandOutcome], name="leave", access=WRITES):
 
 @frozen
 class TerminalDialogContent(ResultWithErrorField):
-    """The dialog that an agent shows in its terminal (row)."""
+    """The dialog that an agent shows in its terminal."""
 
     lines: tuple[str, ...] = ()
     """The dialog's text, without its border; empty if no dialog was recognised."""

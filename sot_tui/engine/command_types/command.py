@@ -126,11 +126,9 @@ class CommandOutcome(CommandResult):
     """Success or failure, with a message for the user. An empty message is not shown."""
 
     succeeded: bool
-    """Whether the command succeeded."""
     message: str = ""
-    """The message for the user."""
     code: str = field(default="", metadata=OMITTED_IF_EMPTY)
-    """Identifies a failure that callers handle. Never test the sentence instead."""
+    """Identifies a failure that callers handle. Never test the message instead."""
     around_name: tuple[str, ...] = field(default=(), metadata=OMITTED_IF_EMPTY)
     """The message for a dashboard, before and after an agent's name. Each dashboard has its own name for the agent."""
     refusal: str = field(default="", metadata=OMITTED_IF_EMPTY)

@@ -324,7 +324,7 @@ class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITE
 class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES):
     """Mark a batch of messages that `ReadInbox` returned as read. Send this once all of them are on screen.
 
-    The inbox's read position (cursor) moves to the end of that batch, so messages that arrived later stay unread.
+    The inbox's cursor moves to the end of that batch, so messages that arrived later stay unread.
     """
 
     batch: int

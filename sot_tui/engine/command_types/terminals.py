@@ -1,4 +1,4 @@
-"""Commands that start, end and inspect agent terminals (rows)."""
+"""Commands that start, end and inspect terminals."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class UsesCallerEnvironment:
 class CreateRow(
     UsesCallerEnvironment, Command[StartRowResult], name="create_row", access=WRITES, if_refused="nothing was started"
 ):
-    """Create a terminal (row) for the project in a folder, and start an agent in it."""
+    """Create a terminal for the project in a folder, and start an agent in it."""
 
     label: str
     """Defaults to the repository's name if empty."""
@@ -137,7 +137,7 @@ class StopAgentTerminal(Command[CommandOutcome], name="end_row", access=WRITES, 
 class ResumeRow(
     UsesCallerEnvironment, Command[CommandOutcome], name="resume_row", access=WRITES, if_refused="nothing was changed"
 ):
-    """Restart a stopped agent in its terminal (row), in the same conversation."""
+    """Restart a stopped agent in its terminal, in the same conversation."""
 
     row: str
     size: tuple[int, int] | None = None

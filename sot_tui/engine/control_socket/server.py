@@ -119,9 +119,9 @@ class ControlServer:
         `client` is the engine. `log` takes a log line and whether it reports a success. `on_window_count` gets the
         number of the user's dashboards whenever one connects or disconnects.
 
-        `link` returns the status of this machine's connection to the mail relay (hub). `own_window` is the name of the
-        dashboard that this daemon runs in, and `show_notice` shows a notice in all dashboards. Tests can pass `offers`
-        to replace mail delivery to other machines.
+        `link` returns the status of this machine's connection to the hub. `own_window` is the name of the dashboard
+        that this daemon runs in, and `show_notice` shows a notice in all dashboards. Tests can pass `offers` to replace
+        mail delivery to other machines.
         """
         self.config = config
         self.ready = asyncio.Event()
@@ -551,7 +551,7 @@ class ControlServer:
             self.broadcast_event("workspace.changed", row_ops.build_row_changed_event(action, row))
 
     async def get_hub_link_status(self) -> links.LinkStatus:
-        """Return the status of this machine's connection to the mail relay (hub), and of those from other machines."""
+        """Return the status of this machine's connection to the hub, and of those from other machines."""
         linked = self._hub.list_connected_host_names()
         shown = tuple(sanitize_line(host, links.MAX_REASON_CHARS) for host in linked)
         return self._link()._replace(linked=shown, missing=await self._hub.list_disconnected_machines(linked))

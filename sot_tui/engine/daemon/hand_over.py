@@ -45,7 +45,7 @@ RUNNING_PHASES = frozenset(
 
 
 def count_running_terminals(fleet: Fleet) -> int:
-    """Return how many terminals (rows) have, or may have, a running agent."""
+    """Return how many terminals have, or may have, a running agent."""
     return sum(row.phase in RUNNING_PHASES for row in fleet.rows.values())
 
 

@@ -168,7 +168,7 @@ def get_daemon_label(environ: Mapping[str, str]) -> str:
 def _describe_other_daemon(home: CommHome, environ: Mapping[str, str], path: str) -> str:
     """Query the daemon at a socket and return a description of it for the user.
 
-    Advice is added if that daemon uses a different mail folder (comm home).
+    Advice is added if that daemon uses a different comm home.
     """
     try:
         host = names.get_configured_host_name(environ, home.procs)

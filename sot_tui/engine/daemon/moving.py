@@ -1,8 +1,8 @@
 """`sotd moved`: updates the stored paths after a folder has moved (docs/internals/engine.md).
 
-A project's absolute path is stored in the records of agent terminals (rows), in registry entries, in identity files and
-in the files that say who owns an address (handle). Only this machine's records are changed. Each file is replaced
-atomically, so an interrupted run can simply be repeated.
+A project's absolute path is stored in the records of terminals, in registry entries, in identity files and in the files
+that say who owns an address. Only this machine's records are changed. Each file is replaced atomically, so an
+interrupted run can simply be repeated.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 Checks follow the order in docs/reference/socket.md. Each delivery rereads the file that says how inboxes are locked.
 This daemon appends only if that file's first line names the daemon's own locking method and is not just `none`
-(RT1-22). If it may not append and runs on the machine that relays mail (the hub), it refuses and says how to recover.
-On any other machine it forwards the message to the hub once and relays the reply (RT1-23). A message from the hub is
-delivered only to a local address, and is never forwarded.
+(RT1-22). If it may not append and runs on the hub, it refuses and says how to recover. On any other machine it forwards
+the message to the hub once and relays the reply (RT1-23). A message from the hub is delivered only to a local address,
+and is never forwarded.
 
 An `ok` reply means that the message is flushed to disk. Each blocking step has its own thread, so a locked inbox delays
 no other request. Messages that arrive while their inbox is being written are written together next, then answered.
@@ -233,8 +233,8 @@ class InboxDeliverer:
     def _refuse_if_unroutable(self, request: DeliveryRequest) -> InboxDeliveryFailure | None:
         """Return a failure if this machine cannot deliver the message, else None.
 
-        It cannot if the mail folder is missing, or if the mail relay (hub) sent the message and its recipient is not
-        online on this machine.
+        It cannot if the mail folder is missing, or if the hub sent the message and its recipient is not online on this
+        machine.
         """
         with suppress(OSError):  # the next step reports the error
             if not self._home.disk.exists(self._home.path):

@@ -109,7 +109,7 @@ class MailHub:
         return tuple(link.host for link in self._links.values())
 
     async def list_disconnected_machines(self, linked: Sequence[str]) -> tuple[str, ...]:
-        """Return the machines that are configured to connect to this mail relay (hub) but are missing from `linked`."""
+        """Return the machines that are configured to connect to this hub but are missing from `linked`."""
         hosts_config = await self._in_thread(lambda: topology.read_topology(self._environ, self._home.disk))
         return links.find_unlinked_machines(hosts_config, self._host, linked)
 

@@ -47,7 +47,7 @@ _HELLO_ID = 1
 
 
 class HubLink:
-    """Maintains this daemon's ssh connection to the machine that relays mail (the hub).
+    """Maintains this daemon's ssh connection to the hub.
 
     It does nothing on a machine that needs no such connection.
     """
@@ -192,7 +192,7 @@ class HubLink:
     async def _serve_requests(
         self, connection: PeerConnection, pings: _LinkPinger, mark_healthy: Callable[[], None]
     ) -> str:
-        """Send the handshake to the mail relay (hub), then answer its requests until the connection ends.
+        """Send the handshake to the hub, then answer its requests until the connection ends.
 
         Return why the connection ended, or "" at EOF.
         """

@@ -47,7 +47,7 @@ BROADCAST_TARGET = "--broadcast"
 
 
 class MailService:
-    """Counts, reads and sends messages in one mail folder (comm home) on behalf of the user."""
+    """Counts, reads and sends messages in one comm home on behalf of the user."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], store: UserMailStore) -> None:
         self._home = home

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class UserMailIdentity(NamedTuple):
-    """The user's address (handle), with the identity file and project folder that it is tied to."""
+    """The user's address, with the identity file and project folder that it is tied to."""
 
     handle: str
     pin: UserIdentityFileAndProject
@@ -32,7 +32,7 @@ class UserMailIdentity(NamedTuple):
 def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_handle: str) -> UserMailIdentity:
     """Return the user's messaging identity, with the address from the settings or else `operator-<host>`.
 
-    Raises RefusedError if the configured name is not a valid address (handle).
+    Raises RefusedError if the configured name is not a valid address.
     """
     host = names.get_configured_host_name(environ, home.procs)
     host_part = names.build_handle_host_suffix(host)
@@ -47,7 +47,7 @@ def get_user_identity(home: CommHome, environ: Mapping[str, str], configured_han
 
 
 def register_user_address(home: CommHome, environ: Mapping[str, str], operator: UserMailIdentity) -> str:
-    """Register the user's address (handle) and return it. Raises RefusedError with the reason on failure."""
+    """Register the user's address and return it. Raises RefusedError with the reason on failure."""
     # The self file belongs to sot-tui and is inside the comm home. If it names another root, the comm home has moved,
     # so it is overwritten.
     request = joining.JoinRequest(name=operator.handle, repin=True)

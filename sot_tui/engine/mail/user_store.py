@@ -130,7 +130,7 @@ class UserMailStore:
             return tuple(self._load_unopened_messages().get(handle, {}).values())
 
     def get_all_unopened_messages(self) -> dict[str, tuple[UnopenedMessage, ...]]:
-        """Return the messages that the user has seen in a list but not opened, by recipient address (handle)."""
+        """Return the messages that the user has seen in a list but not opened, by recipient address."""
         with self._lock:
             return {handle: tuple(messages.values()) for handle, messages in self._load_unopened_messages().items()}
 

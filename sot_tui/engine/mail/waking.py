@@ -1,4 +1,4 @@
-"""Wakes agents that have unread mail, by typing a fixed line and Enter into their terminals (rows).
+"""Wakes agents that have unread mail, by typing a fixed line and Enter into their terminals.
 
 Terminals are checked every two seconds, and at once when mail arrives. `wake.policy` and `wake.attempt` decide from a
 screen snapshot what may be typed, and when (WAK-01 to WAK-11). This module types it only if the screen has not changed

@@ -1,4 +1,4 @@
-"""Sends phone notifications (pushes) for agents' hooks, for engine events and at the end of quiet hours.
+"""Sends phone notifications for agents' hooks, for engine events and at the end of quiet hours.
 
 Hooks hand their events to the engine over a socket, and then rely on it to send the push (docs/reference/notifier.md).
 So that socket is opened only if sending is configured and no standalone notification daemon (`notifyd`) runs.

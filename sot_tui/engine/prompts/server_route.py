@@ -33,7 +33,7 @@ _NO_SERVER = "its server does not answer"
 
 
 class ServerRoute:
-    """Delivers prompts to one Codex conversation (thread) through the Codex server."""
+    """Delivers prompts to one Codex conversation through the Codex server."""
 
     def __init__(self, sessions: SessionWatcher, thread_id: str) -> None:
         self._sessions = sessions

@@ -1,4 +1,4 @@
-"""Handlers for the commands that start, end, resume and view agent terminals (rows), and list folders.
+"""Handlers for the commands that start, end, resume and view terminals, and list folders.
 
 A folder has at most one agent terminal. To resume a past conversation in it, that terminal is switched to the
 conversation. All possible checks run before a running agent is stopped or a worktree is created.
@@ -65,7 +65,7 @@ async def _create_terminal(context: CommandContext, command: CreateRow) -> Start
 
 
 async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager, command: CreateRow) -> StartRowResult:
-    """Start an agent terminal (row), first finding its past conversation and creating its worktree if requested."""
+    """Start a terminal, first finding its past conversation and creating its worktree if requested."""
     home = context.home
     environ = context.environ
     if command.past:

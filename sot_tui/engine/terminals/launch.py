@@ -300,7 +300,7 @@ def _get_dedicated_server_flag(
 
 
 def generate_default_agent_address(row: Row, joins_as: str, engine_info: EngineLocations) -> str:
-    """Return the mail address (handle) to give an agent that will not get one in any other way (NAM-09).
+    """Return the mail address to give an agent that will not get one in any other way (NAM-09).
 
     It is for an agent that was started without an address and has no hook to register one.
     """

@@ -1,4 +1,4 @@
-"""Plans a new agent terminal (row): names it after its project and picks a free mail address (handle).
+"""Plans a new terminal: names it after its project and picks a free mail address.
 
 The naming rules are in `caller.spawning` (NAM-02, NAM-17). A label that reads like a task is refused, and so is an
 address that is already in the registry. A shell or a plain command gets no address and is not announced, because it
@@ -155,7 +155,7 @@ def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewT
 def list_folder_completions(environ: Mapping[str, str], fleet: Fleet, prefix: str) -> FolderSuggestions:
     """Return the choices for the form that starts an agent: completions of a typed path, accounts and agents.
 
-    Recent projects that have no agent terminal (row) are included too.
+    Recent projects that have no terminal are included too.
     """
     typed = expand_home(prefix.strip(), environ)
     result = FolderSuggestions(

@@ -1,4 +1,4 @@
-"""Fetches the screens of agent terminals (rows) on other machines, and marks finished turns as seen.
+"""Fetches the screens of terminals on other machines, and marks finished turns as seen.
 
 Only an agent's own machine clears its `done` flag (WRK-18). Replies from other machines are untrusted. A machine that
 does not reply within a few seconds is reported as unresponsive, and nothing blocks the event loop. Nothing is ever
@@ -33,7 +33,7 @@ LINE_CHARS = 1000
 
 
 class RemoteScreenClient:
-    """Sends requests about agent terminals (rows) to the daemons on other machines."""
+    """Sends requests about terminals to the daemons on other machines."""
 
     def __init__(self, core: EngineCore) -> None:
         self._home = core.home

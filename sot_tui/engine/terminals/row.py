@@ -1,7 +1,7 @@
-"""Value types for an agent terminal (row): one agent running in one project folder (docs/reference/socket.md).
+"""Value types for a terminal: one agent running in one project folder (docs/reference/socket.md).
 
-A terminal's configuration is saved in a file. Its lifecycle state (phase) is only observed, and not saved. This module
-does no I/O.
+A terminal's configuration is saved in a file. Its lifecycle state is only observed, and not saved. This module does no
+I/O.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class TerminalPhase(Enum):
-    """The lifecycle state of an agent terminal (row). The values are those of the socket protocol."""
+    """The lifecycle state of a terminal. The values are those of the socket protocol."""
 
     STOPPED = "stopped"
     """Never started, or not polled yet."""
@@ -141,7 +141,7 @@ def generate_run_id(now: float, random: bytes) -> str:
 
 @frozen
 class TerminalRequestRefused:
-    """The reason why a request about an agent terminal (row) was refused. Nothing was changed."""
+    """The reason why a request about a terminal was refused. Nothing was changed."""
 
     code: str
     message: str

@@ -1,4 +1,4 @@
-"""Tracks the state of each local agent terminal (row), such as whether the agent is working or shows a dialog.
+"""Tracks the state of each local terminal, such as whether the agent is working or shows a dialog.
 
 There are two sources: the screen, and the status that the program reports to its terminal ("terminal signals"). The
 process that hosts the terminal (capsule) passes that status on. A screen is read at most every five seconds, as the
@@ -71,7 +71,7 @@ class _TrackedAgentProcess:
 
 
 class TerminalStateTracker:
-    """Tracks the state of every connected agent terminal (row), and calls `changed` when one changes."""
+    """Tracks the state of every connected terminal, and calls `changed` when one changes."""
 
     def __init__(
         self,
@@ -113,7 +113,7 @@ class TerminalStateTracker:
         await asyncio.gather(*(wait_for_event(run.was_read, READ_SECS) for run in self._runs.values()))
 
     def get_terminal_states(self) -> tuple[RowSnapshot, ...]:
-        """Return a snapshot of the current state of every agent terminal (row)."""
+        """Return a snapshot of the current state of every terminal."""
         rows = self._rows.list_rows()
         for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
             del self._runs[row_id]

@@ -1,4 +1,4 @@
-"""Reads and removes the mail addresses (handles) of this machine's agent terminals (rows).
+"""Reads and removes the mail addresses of this machine's terminals.
 
 They are stored in the registry and in one file per agent (its identity file). The functions block on disk I/O, so
 they are called in a thread.
@@ -45,7 +45,7 @@ class RowAddresses:
         self._self_file_handles.pop(row_id, None)
 
     def get_mail_address(self, row: Row) -> str:
-        """Return an agent's mail address (handle).
+        """Return an agent's mail address.
 
         In order of preference: the address that the agent declared, the one in its identity file, or the one assigned
         when its terminal was created.
@@ -92,7 +92,7 @@ class RowAddresses:
 def read_identity_file_addresses(
     home: CommHome, engine_info: agent_environment.EngineLocations, ids: Iterable[str]
 ) -> dict[str, str]:
-    """Return the mail address (handle) stored in each agent's identity file, keyed by terminal id."""
+    """Return the mail address stored in each agent's identity file, keyed by terminal id."""
     handles: dict[str, str] = {}
     for row_id in ids:
         with suppress(SotError):
@@ -103,7 +103,7 @@ def read_identity_file_addresses(
 
 
 def read_registered_terminal_ids(home: CommHome, host: str, rows: Iterable[Row]) -> dict[str, str]:
-    """Map each of these terminals' mail addresses (handles) to the terminal id that the registry records for it.
+    """Map each of these terminals' mail addresses to the terminal id that the registry records for it.
 
     Registry entries of other hosts are left out.
     """

@@ -1,4 +1,4 @@
-"""Creates, finds, stops and removes this machine's agent terminals (rows). See docs/reference/socket.md.
+"""Creates, finds, stops and removes this machine's terminals. See docs/reference/socket.md.
 
 `capsule_manager` handles each row's process, `row_monitor` polls it, and `row_restarts` starts its agent again. Every
 change to a row is made under that row's lock. The registry lock is only taken inside it, never the other way round.
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
 
 class RowManager:
-    """Manages this machine's agent terminals (rows).
+    """Manages this machine's terminals.
 
     Call `load_saved_terminals` and `start_monitoring` first, and `close` last.
     """
@@ -126,11 +126,11 @@ class RowManager:
     # -- queries -------------------------------------------------------------------------------------------------------
 
     def list_rows(self) -> tuple[Row, ...]:
-        """Return all agent terminals, sorted by short name (slug)."""
+        """Return all agent terminals, sorted by slug."""
         return tuple(sorted((managed.row for managed in self._table.by_id.values()), key=lambda row: row.slug))
 
     def find_terminal(self, key: str) -> Row | None:
-        """Return the agent terminal with this id or short name (slug)."""
+        """Return the agent terminal with this id or slug."""
         managed = self._table.find(key)
         return managed.row if managed else None
 
@@ -242,7 +242,7 @@ class RowManager:
         return row
 
     async def stop_agent(self, key: str, reason: str, *, keeps_shells: bool = False) -> Row | TerminalRequestRefused:
-        """Stop an agent but keep its terminal (row) in the list."""
+        """Stop an agent but keep its terminal in the list."""
         managed = self._table.find(key)
         if managed is None:
             return build_unknown_terminal_refusal(key)
@@ -278,7 +278,7 @@ class RowManager:
     # -- requests from sessions and screens ----------------------------------------------------------------------------
 
     async def assign_mail_address(self, row_id: str, handle: str) -> TerminalRequestRefused | None:
-        """Assign a mail address (handle) to an agent terminal, and take it away from any other terminal that has it.
+        """Assign a mail address to an agent terminal, and take it away from any other terminal that has it.
 
         See docs/reference/socket.md.
         """

@@ -1,4 +1,4 @@
-"""Keeps polling the process of each agent terminal (row), from the engine's start until the terminal is removed."""
+"""Keeps polling the process of each terminal, from the engine's start until the terminal is removed."""
 
 from __future__ import annotations
 

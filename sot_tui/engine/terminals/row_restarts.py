@@ -1,4 +1,4 @@
-"""Starts the agent of an existing terminal (row) again: as it was, under another account, or as another agent."""
+"""Starts the agent of an existing terminal again: as it was, under another account, or as another agent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the screens of agent terminals (rows), and types into them. It takes no lock and changes no row."""
+"""Reads the screens of terminals, and types into them. It takes no lock and changes no row."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""This machine's agent terminals (rows) as the engine holds them in memory, and who listens for their changes."""
+"""This machine's terminals as the engine holds them in memory, and who listens for their changes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class ManagedTerminal:
-    """An agent terminal (row), with the engine's runtime state for the process that owns it."""
+    """A terminal, with the engine's runtime state for the process that owns it."""
 
     row: Row
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
@@ -45,7 +45,7 @@ class RowTable:
         self.listeners: list[Callable[[str, Row], None]] = []
 
     def find(self, key: str) -> ManagedTerminal | None:
-        """Return the terminal with this id or short name (slug)."""
+        """Return the terminal with this id or slug."""
         by_slug = (managed for managed in self.by_id.values() if managed.row.slug == key)
         return self.by_id.get(key) or next(by_slug, None)
 

@@ -1,4 +1,4 @@
-"""The engine's services that run this machine's agent terminals (rows) and follow their state.
+"""The engine's services that run this machine's terminals and follow their state.
 
 They also record which conversation an agent in a container is in, to resume it. Our hooks do not run there.
 """
@@ -87,7 +87,7 @@ class TerminalServices:
         return self.rows
 
     async def supervise(self, mark_healthy: Callable[[], None]) -> None:
-        """Supervise this machine's agent terminals (rows), and keep their agents marked as alive in the registry.
+        """Supervise this machine's terminals, and keep their agents marked as alive in the registry.
 
         The terminals keep running when this service stops.
         """
@@ -135,7 +135,7 @@ class TerminalServices:
             await evidence.close()
 
     async def poll_daemon_terminals(self, mark_healthy: Callable[[], None]) -> None:
-        """While this engine is read-only, poll this machine's daemon for its agent terminals (rows)."""
+        """While this engine is read-only, poll this machine's daemon for its terminals."""
         while not self._is_main_engine():
             rows = await self._core.pool.run(
                 lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self._core.fleet.host)

@@ -1,4 +1,4 @@
-"""Validates a request for a new agent terminal (row), in the order that docs/reference/socket.md lists.
+"""Validates a request for a new terminal, in the order that docs/reference/socket.md lists.
 
 All checks run before anything changes, so a refusal leaves no file, folder or process behind. They read the disk, so
 call them in a thread.
@@ -39,7 +39,7 @@ def validate_new_terminal(
     existing: Sequence[Row],
     spec: NewTerminalSpec,
 ) -> Row | TerminalRequestRefused:
-    """Return the agent terminal (row) to create, or the first reason to refuse it."""
+    """Return the terminal to create, or the first reason to refuse it."""
     environ = shell.call.environ
     refused = check_folder_path_valid(spec.root) or _check_folder_inside_project(spec)
     if refused:
@@ -106,7 +106,7 @@ def _build_companion_shell_record(
 
 
 def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
-    """Derive a new terminal's short name (slug) from its label.
+    """Derive a new terminal's slug from its label.
 
     If a terminal in another repository already has that name, append the parent folder's name or a hash.
     """
@@ -124,7 +124,7 @@ def _choose_slug(spec: NewTerminalSpec, existing: Sequence[Row]) -> str:
 def _resolve_address_conflict(
     row: Row, others: Sequence[Row], engine_info: agent_environment.EngineLocations, raw_host: str
 ) -> Row | TerminalRequestRefused:
-    """Check that a new agent's mail address (handle) was not already generated for another agent.
+    """Check that a new agent's mail address was not already generated for another agent.
 
     Return the new terminal, with a different address if needed, or a refusal. The check is part of validation, the only
     step that never runs for two new agents at once.

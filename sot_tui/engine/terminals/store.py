@@ -28,7 +28,7 @@ _OWN_TABLE = "tui"
 
 
 class TerminalRecordStore:
-    """The TOML files that store the settings of this machine's agent terminals (rows)."""
+    """The TOML files that store the settings of this machine's terminals."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str], host: str) -> None:
         self._home = home
@@ -84,7 +84,7 @@ class TerminalRecordStore:
         self._home.disk.flush_folder(self._folder)
 
     def has_file(self, slug: str) -> bool:
-        """Return whether a settings file exists for the terminal with this short name (slug).
+        """Return whether a settings file exists for the terminal with this slug.
 
         An invalid file counts too, so that its name is not reused.
         """
@@ -198,7 +198,7 @@ def extract_third_party_toml_tables(text: str) -> str:
 
 
 def resolve_duplicate_addresses(rows: list[Row], registered: Mapping[str, str]) -> list[Row]:
-    """Return the agent terminals, after resolving mail addresses (handles) that several of them claim.
+    """Return the agent terminals, after resolving mail addresses that several of them claim.
 
     `registered` maps each address to the id of the terminal that owns it according to the registry. That terminal keeps
     the address and the others lose it. If none of the claimants is the owner, they all lose it.

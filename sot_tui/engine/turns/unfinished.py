@@ -106,7 +106,7 @@ class UnfinishedTurnStore:
             self._update(_without(self._turns, row.id), self._unseen, _without(self._stopped, row.id))
 
     def forget_all_terminals_except(self, row_ids: Collection[str]) -> None:
-        """Forget the recorded turns of every agent terminal (row) whose id is not among the given ones."""
+        """Forget the recorded turns of every terminal whose id is not among the given ones."""
         records = (self._turns, self._unseen, self._stopped)
         self._update(*({row: turn for row, turn in kept.items() if row in row_ids} for kept in records))
 

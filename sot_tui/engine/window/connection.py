@@ -2,7 +2,7 @@
 
 The engine thread has its own event loop. It runs either the engine itself or the client of another process's engine
 (`host_or_client.py`), and it never waits for the UI thread. Only immutable values pass between the threads: commands,
-results and snapshots of all agents (fleets). Use an `EngineConnection` from the UI loop only.
+results and fleets. Use an `EngineConnection` from the UI loop only.
 """
 
 from __future__ import annotations
@@ -189,7 +189,7 @@ class EngineConnection:
         return await self._submit_to_engine_thread(self._send_command(command))
 
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
-        """Open a live view of an agent terminal (row). It talks to the terminal's own process, not to the engine."""
+        """Open a live view of a terminal. It talks to the terminal's own process, not to the engine."""
         await self.wait_ready()
         from sot_tui.engine.terminals.open_terminal import open_terminal_viewer  # noqa: PLC0415  (loaded with the engine)
 

@@ -1,4 +1,4 @@
-"""Differences between two snapshots of all agents (fleets), sent to windows in other processes.
+"""Differences between two fleets, sent to windows in other processes.
 
 A fleet of a thousand agents takes half a megabyte, and most changes affect one agent. So a window gets the difference
 from the last fleet that it received, at first from an empty one. `apply_fleet_delta(old, compute_fleet_delta(old, new))
@@ -22,7 +22,7 @@ LOCAL_HEARTBEAT_SECS = 2.0
 
 
 def compute_fleet_delta(old: Fleet, newer: Fleet, *, by_field: bool = False) -> dict[str, Any]:
-    """Return the difference between two snapshots of all agents (fleets); empty if they are equal.
+    """Return the difference between two fleets; empty if they are equal.
 
     With `by_field`, a changed record is reduced to its changed fields, under the key `patch`.
     """
@@ -88,7 +88,7 @@ def _values_differ(value: object, other: object) -> bool:
 
 
 def apply_fleet_delta(old: Fleet, delta: Any) -> Fleet:
-    """Return the state of all agents (the fleet) with a delta applied.
+    """Return the fleet with a delta applied.
 
     Raises JsonDecodingError if the delta is malformed.
     """

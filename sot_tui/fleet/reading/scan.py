@@ -85,7 +85,7 @@ def convert_inspection_to_lock_state(
 
 
 def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> InboxSummary:
-    """Count the unread mail of an address (handle). If counting fails, the result's `trust` field says so.
+    """Count the unread mail of an address. If counting fails, the result's `trust` field says so.
 
     With `locked`, the inbox is locked while counting, which creates its lock file if needed. Without it, the count may
     include a message whose sender then fails and removes it again.
@@ -290,7 +290,7 @@ def add_external_agents_to_startup_snapshot(
 def fetch_terminals_from_daemon(
     home: CommHome, environ: Mapping[str, str], host: str
 ) -> tuple[RowSnapshot, ...] | None:
-    """Ask the local daemon for its agent terminals (rows).
+    """Ask the local daemon for its terminals.
 
     Returns () if no daemon runs, and None if it gives no usable answer.
     """
@@ -314,7 +314,7 @@ def fetch_terminals_from_daemon(
 
 
 def _has_local_terminals(environ: Mapping[str, str], fleet: Fleet) -> bool:
-    """Return whether any registered agent runs in a terminal (row) whose socket exists on this machine."""
+    """Return whether any registered agent runs in a terminal whose socket exists on this machine."""
     row_ids = (
         agent.workspace_id for agent in fleet.registry_entries.values() if names.is_file_safe_handle(agent.workspace_id)
     )

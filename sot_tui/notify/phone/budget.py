@@ -1,8 +1,8 @@
 """Keeps pushes within ntfy's limits: a burst of 60, then one per 5 seconds, and 250 a day on ntfy.sh.
 
 Pushes about agents that need the user may use nearly all of this allowance. Less urgent pushes get a smaller share;
-those over it are sent later as one summary (digest). Only this process's pushes are counted. If other processes exceed
-the limit, the server answers HTTP 429 and sending pauses (see `rate_limit`).
+those over it are sent later as one summary. Only this process's pushes are counted. If other processes exceed the
+limit, the server answers HTTP 429 and sending pauses (see `rate_limit`).
 """
 
 from __future__ import annotations

@@ -115,7 +115,7 @@ class HistoryBrowser(BaseScreen[None]):
         self.preview_pane.show_transcript(Transcript("", excerpt=(TranscriptEntry(NOTE, text),)))
 
     def show_title(self, state: str, hidden: int = 0) -> None:
-        """Update the title with the search status and the number of hidden headless (scripted) conversations."""
+        """Update the title with the search status and the number of hidden headless conversations."""
         if hidden:
             state += f" · {pluralize(hidden, 'script run')} hidden"
         name = f"{self.HEADING} on {self.machine_name}" if len(self.dashboard.machines) > 1 else self.HEADING
@@ -255,7 +255,7 @@ class HistoryBrowser(BaseScreen[None]):
         self.app.push_screen(type(self)(machine, self.terminal, self.go_to, self._open_other, query))
 
     def action_headless(self) -> None:
-        """Show or hide the conversations of agents that a script ran non-interactively (headless)."""
+        """Show or hide the conversations of agents that a script ran non-interactively."""
         self.shows_headless = not self.shows_headless
         self._restart_search(0)
 

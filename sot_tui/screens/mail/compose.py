@@ -1,4 +1,4 @@
-"""The dialog in which the user writes a message to one agent's address (handle) or to all agents.
+"""The dialog in which the user writes a message to one agent's address or to all agents.
 
 The result is the protocol's literal line, `filed -> @h` or `FAILED -> @h: <reason>`. The dialog warns before sending if
 the recipient is offline or unknown. The draft is stored until the message is in the recipient's inbox (see `drafts`).
@@ -453,5 +453,5 @@ class ComposeScreen(Dialog[None]):
 
 
 def _parse_handle(typed: str) -> str:
-    """Strip whitespace and an optional leading `@` from a typed address (handle)."""
+    """Strip whitespace and an optional leading `@` from a typed address."""
     return typed.strip().removeprefix("@")

@@ -1,8 +1,8 @@
 """The inbox screen: all messages to one address, with a reading pane.
 
 Viewing the user's own inbox marks it as read. The new messages are listed first, and only then is the inbox's stored
-read position (its cursor) moved past exactly those bytes (docs/reference/protocol.md). Viewing any other inbox marks
-nothing as read, and the title says so.
+cursor moved past exactly those bytes (docs/reference/protocol.md). Viewing any other inbox marks nothing as read, and
+the title says so.
 
 The list has an entry for every message, but at first only the newest are loaded. Older ones load when they scroll into
 view, so an inbox of 100,000 messages opens as fast as one of ten.
@@ -142,7 +142,7 @@ class InboxScreen(MessageListScreen):
 
     @work(group="listed", exit_on_error=False)
     async def _advance_read_cursor(self, page: MessagePage) -> None:
-        """Mark a page of messages as read, by moving the inbox's stored read position (cursor) past them.
+        """Mark a page of messages as read, by moving the inbox's stored cursor past them.
 
         Call this only after all of those messages have been shown in the list.
         """

@@ -288,7 +288,7 @@ class MailSearchScreen(MailResultsScreen):
 
 
 class SingleAddressMailScreen(MailResultsScreen):
-    """Base class for screens that search the mail of one address (handle)."""
+    """Base class for screens that search the mail of one address."""
 
     def __init__(self, machine_state: MachineState, owner: str) -> None:
         super().__init__(machine_state)
@@ -303,7 +303,7 @@ class SingleAddressMailScreen(MailResultsScreen):
 
 
 class SentMessagesScreen(SingleAddressMailScreen):
-    """Lists the messages sent from one address (handle), and whether each was read."""
+    """Lists the messages sent from one address, and whether each was read."""
 
     def build_mail_search_command(self) -> SearchMail:
         return SearchMail(sender=self._owner)
@@ -325,7 +325,7 @@ class SentMessagesScreen(SingleAddressMailScreen):
 
 
 class ThreadListScreen(SingleAddressMailScreen):
-    """Lists everyone that one address (handle) has exchanged messages with, most recent first."""
+    """Lists everyone that one address has exchanged messages with, most recent first."""
 
     def __init__(self, machine_state: MachineState, owner: str) -> None:
         super().__init__(machine_state, owner)

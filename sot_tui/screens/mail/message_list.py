@@ -148,7 +148,7 @@ class MessageListScreen(BaseScreen[None]):
         return self.format_address_or_you(message.sender) or "?"
 
     def format_address_or_you(self, handle: str) -> str:
-        """Return "you" for the user's own address (handle), and any other address unchanged."""
+        """Return "you" for the user's own address, and any other address unchanged."""
         return "you" if handle and handle == self.machine_state.fleet.operator else handle
 
     def get_reading_pane_placeholder(self) -> str:
@@ -410,7 +410,7 @@ class MessageListScreen(BaseScreen[None]):
         self.machine_state.open("sent", self.mailbox_owner_handle())
 
     def mailbox_owner_handle(self) -> str:
-        """Return the address (handle) whose mail is shown; by default, the user's own."""
+        """Return the address whose mail is shown; by default, the user's own."""
         return self.machine_state.fleet.operator
 
     def action_copy(self) -> None:

@@ -22,7 +22,7 @@ def list_broadcast_recipients(fleet: Fleet, draft: Draft) -> list[str]:
 
 
 def suggest_recipient_handles(fleet: Fleet, typed: str, now: float) -> list[str]:
-    """Return the online agents' addresses (handles) that contain the typed text, prefix matches first."""
+    """Return the online agents' addresses that contain the typed text, prefix matches first."""
     query = typed.lower()
     matches = [handle for handle in fleet.registry_entries if query in handle.lower() and handle != fleet.operator]
     online = [handle for handle in matches if fleet.is_live(fleet.registry_entries[handle], now)]

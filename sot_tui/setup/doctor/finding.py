@@ -120,7 +120,7 @@ def fault(what: str, fact: str, step: str = "") -> DoctorFinding:
 
 
 class DoctorCheckInputs(NamedTuple):
-    """The inputs of every `doctor` check: the message folder (comm home), the settings and the host name."""
+    """The inputs of every `doctor` check: the comm home, the settings and the host name."""
 
     home: CommHome
     settings: Config

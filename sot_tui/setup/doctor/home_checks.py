@@ -1,4 +1,4 @@
-"""`doctor`'s checks of the shared message folder (comm home): its agent registry, lock and inboxes."""
+"""`doctor`'s checks of the comm home: its agent registry, lock and inboxes."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ _CREATE_MACHINE_ID = "sudo systemd-machine-id-setup"
 
 
 def check_comm_home(subject: DoctorCheckInputs) -> list[DoctorFinding]:
-    """Check the message folder (comm home) and, if it is usable, its contents."""
+    """Check the comm home and, if it is usable, its contents."""
     home = subject.home
     info = probes.stat_path(home, home.path)
     is_folder = info.mode is not None and stat.S_ISDIR(info.mode)

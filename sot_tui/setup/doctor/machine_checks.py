@@ -155,7 +155,7 @@ def assess_host_name(host: str, error: str, *, is_from_variable: bool = False) -
 
 
 def assess_user_address(handle: str, wanted: str, path: str) -> DoctorFinding:
-    """Report the user's own address (handle). An empty `handle` means that the configured name is invalid."""
+    """Report the user's own address. An empty `handle` means that the configured name is invalid."""
     if handle:
         return ok("operator", f"your own address is @{handle}")
     fact = (

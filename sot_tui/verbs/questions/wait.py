@@ -152,7 +152,7 @@ def parse_timeout(args: options.ParsedArgs) -> float:
 class AgentWaiter:
     """Waits for an agent to answer a question or, without a question, to finish its turn.
 
-    `own_handle` is the address (handle) of the waiting session.
+    `own_handle` is the address of the waiting session.
 
     This class has the polling loop. Subclasses change only how the agent is found and its state is read.
     """

@@ -1,6 +1,6 @@
 """Stores the list of remote machines whose agents appear in the dashboard.
 
-The list has the machines that the user added, and the main machine (hub) named in `hosts.toml`.
+The list has the machines that the user added, and the hub named in `hosts.toml`.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def parse_machine(target: str, name: str = "") -> RemoteMachine:
 
 
 def list_machines(home: CommHome, environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
-    """Return the remote machines that the user added, followed by the main machine (hub) if connected to one.
+    """Return the remote machines that the user added, followed by the hub if connected to one.
 
     Raises UnreadableError if the stored list cannot be read.
     """

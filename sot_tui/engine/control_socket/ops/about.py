@@ -99,7 +99,7 @@ def _list_accounts_with_login_status(environ: Mapping[str, str]) -> list[dict[st
 
 
 async def broadcast_command_to_frontends(context: OpContext, request: OpRequest) -> OpReply:
-    """Broadcast a command to the connected UIs (frontends). Reply with how many match the request's `target` name."""
+    """Broadcast a command to the connected UIs. Reply with how many match the request's `target` name."""
     payload = request.as_dict()
     target = request.get_string("target", "")
     frontends = [peer for peer in context.roster.list_clients() if peer.hello.role is ClientRole.FE]
@@ -113,7 +113,7 @@ async def broadcast_command_to_frontends(context: OpContext, request: OpRequest)
 
 
 async def record_user_presence(_context: OpContext, request: OpRequest) -> OpReply:
-    """Record that the user is active in the calling client, a user interface (frontend)."""
+    """Record that the user is active in the calling client, a user interface."""
     request.peer.active = True
     return OpReply({"ok": True})
 

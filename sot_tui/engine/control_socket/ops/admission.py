@@ -103,7 +103,7 @@ class HandshakeValidator:
         )
 
     def _check_comm_home(self, hello: ClientHello) -> HandshakeRejection | None:
-        """Reject a client on this machine whose mail folder (comm home) differs from the daemon's.
+        """Reject a client on this machine whose comm home differs from the daemon's.
 
         Clients on other machines are not checked, because each machine has its own folder.
         """

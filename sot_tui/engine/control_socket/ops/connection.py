@@ -3,7 +3,7 @@
 A malformed or oversized line ends the connection, since nothing after it can be trusted (docs/reference/socket.md). Raw
 bytes that follow a frame are read and discarded. A peer that does not read a frame in time is dropped. A response waits
 until the previous one was read, so only events can pile up, and their total size is limited. A daemon uses this class
-for each client, and for its own connection to the machine that relays mail (the hub).
+for each client, and for its own connection to the hub.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The types that handlers of control socket requests (ops) work with: the request, the context and the reply.
+"""The types that handlers of ops work with: the request, the context and the reply.
 
 A refusal is a payload with `error` and `code`; each op has its own keys for success (docs/reference/socket.md). An
 invalid payload raises `InvalidRequestPayload`, which the server answers as a `handler_error`. Unknown keys are ignored.
@@ -44,7 +44,7 @@ def build_error_reply(code: str, message: str, **extra: object) -> OpReply:
 
 
 def build_terminal_refusal_reply(error: TerminalRequestRefused) -> OpReply:
-    """Convert a refusal from the supervisor of agent terminals (rows) to an error reply."""
+    """Convert a refusal from the supervisor of terminals to an error reply."""
     return build_error_reply(error.code, error.message, **dict(error.extra))
 
 

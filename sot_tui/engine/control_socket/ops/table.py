@@ -1,4 +1,4 @@
-"""Maps the name of each control socket request (op) to its handler (docs/reference/socket.md).
+"""Maps the name of each op to its handler (docs/reference/socket.md).
 
 Any other op gets `unknown op: <op>`.
 """

@@ -1,7 +1,7 @@
-"""Control socket requests that list, create, remove, read and type into agent terminals (rows).
+"""Control socket requests that list, create, remove, read and type into terminals.
 
-They also assign addresses (handles) and mark a row as viewed. The row supervisor decides what is allowed; this module
-turns its results into replies (docs/reference/socket.md). Two inputs for one row are typed one after the other, never
+They also assign addresses and mark a row as viewed. The row supervisor decides what is allowed; this module turns its
+results into replies (docs/reference/socket.md). Two inputs for one row are typed one after the other, never
 interleaved. When an agent session acts on a row, the log names it.
 """
 
@@ -40,7 +40,7 @@ READY_POLL_SECS = 0.05
 
 
 async def assign_terminal_address(context: OpContext, request: OpRequest) -> OpReply:
-    """Assign an address (handle) to the agent terminal named by the request's `workspace_id`.
+    """Assign an address to the agent terminal named by the request's `workspace_id`.
 
     Without a `workspace_id`, only check that no terminal has that address. See docs/reference/socket.md.
     """
@@ -77,7 +77,7 @@ async def _give_address_to_terminal(context: OpContext, request: OpRequest, row:
 
 
 async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
-    """Return every agent terminal (row) with its registry state, but no plain shells (docs/reference/socket.md)."""
+    """Return every terminal with its registry state, but no plain shells (docs/reference/socket.md)."""
     read_result = await context.in_thread(lambda: registry.read_registry(context.home))
     parsed = None if isinstance(read_result, registry.RegistryReadFailed) else read_result
     return OpReply(
@@ -90,7 +90,7 @@ async def list_rows(context: OpContext, _request: OpRequest) -> OpReply:
 
 
 async def create_row(context: OpContext, request: OpRequest) -> OpReply:
-    """Create a terminal (row) and start an agent in it (docs/reference/socket.md)."""
+    """Create a terminal and start an agent in it (docs/reference/socket.md)."""
     wanted = NewTerminalSpec(
         label=request.get_string("label"),
         root=request.get_string("project_root"),
@@ -172,7 +172,7 @@ async def record_terminal_viewed(context: OpContext, request: OpRequest) -> OpRe
 
 
 class TerminalTypingHandler:
-    """Handles requests to type into an agent terminal (row). A lock per terminal keeps inputs from interleaving."""
+    """Handles requests to type into a terminal. A lock per terminal keeps inputs from interleaving."""
 
     def __init__(self) -> None:
         self._row_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()

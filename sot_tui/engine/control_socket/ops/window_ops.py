@@ -92,7 +92,7 @@ async def get_current_fleet(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def get_terminals(context: OpContext, _request: OpRequest) -> OpReply:
-    """Return the agent terminals (rows), for read-only dashboards and the commands of other releases."""
+    """Return the terminals, for read-only dashboards and the commands of other releases."""
     rows = context.client.fleet.rows.values()
     return OpReply({"rows": [encode_terminal_as_list(row) for row in rows]})
 

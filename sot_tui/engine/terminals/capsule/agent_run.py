@@ -1,4 +1,4 @@
-"""One run of an agent inside the process that hosts its terminal (the capsule).
+"""One run of an agent inside the capsule.
 
 If the disk is full, the write of the exit record is retried. Stopping an agent takes at most ten seconds.
 """

@@ -1,4 +1,4 @@
-"""The main loop of the process that hosts an agent's terminal (the capsule).
+"""The main loop of the capsule.
 
 The loop runs from the agent's start until the agent has exited and the exit is recorded in `run.json`. Each iteration
 reads the agent's output (which has priority), serves clients, and feeds a limited amount of output to the terminal

@@ -1,4 +1,4 @@
-"""Starts, monitors, restarts and stops the process (capsule) that owns each agent terminal (row).
+"""Starts, monitors, restarts and stops the capsule that owns each terminal.
 
 Capsules outlive the engine, which reconnects to them at startup. Each is polled over its socket every two seconds, and
 immediately when the socket closes. An agent counts as ended only when its `run.json` says so. A capsule that disappears

@@ -1,4 +1,4 @@
-"""The message format between the engine and a terminal host process (capsule).
+"""The message format between the engine and a capsule.
 
 The protocol is private. It is versioned because a capsule outlives the engine that started it; this is version 1, sent
 in the `lane` field. Each message is one line of compact, strictly parsed JSON of at most 1 MiB. A response repeats its

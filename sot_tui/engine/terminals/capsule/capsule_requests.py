@@ -38,7 +38,7 @@ _REASON_LIMIT = 500
 
 
 class CapsuleIdentity(NamedTuple):
-    """Identifies a capsule and its agent terminal (row) to clients."""
+    """Identifies a capsule and its terminal to clients."""
 
     row: str
     """The row's folder."""

@@ -1,4 +1,4 @@
-"""Starts the process that hosts an agent's terminal (the capsule), and checks whether one is running.
+"""Starts the capsule, and checks whether one is running.
 
 A capsule is always a newly executed program, never a plain fork, because the dashboard and the daemon have threads. It
 validates its arguments, detaches and reports success or failure in one line.

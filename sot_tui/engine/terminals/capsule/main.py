@@ -1,4 +1,4 @@
-"""The capsule: the process that owns one agent's terminal (row), and outlives the dashboard and the daemon.
+"""The capsule: the process that owns one agent's terminal, and outlives the dashboard and the daemon.
 
 It is started in the project folder, with the agent's environment, as `sot-capsule -P -m sot_tui.engine.rows.capsule ROW
 --run ID --cols N --lines N [--resume] -- AGENT...`.

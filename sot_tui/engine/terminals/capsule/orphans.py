@@ -27,7 +27,7 @@ _POLL_SECS = 0.02
 
 
 def stop_orphaned_agent(disk: Disk, clock: Clock, procs: ProcessInfoProvider, row: str) -> str:
-    """Stop an agent that is still running after its terminal's process (capsule) has died.
+    """Stop an agent that is still running after its terminal's capsule has died.
 
     Returns an error message if the agent survives, else "".
     """

@@ -1,4 +1,4 @@
-"""Puts each agent terminal (row) in its own systemd scope, because systemd-oomd kills whole cgroups.
+"""Puts each terminal in its own systemd scope, because systemd-oomd kills whole cgroups.
 
 The capsule moves itself before it starts the agent, so all of the row's processes are in the scope. If
 there is no user manager, or it refuses or does not respond, the row stays in the cgroup where it was started.

@@ -1,4 +1,4 @@
-"""The accounts (logins) of an agent. Each has its own config folder, which a variable selects."""
+"""The accounts of an agent. Each has its own config folder, which a variable selects."""
 
 from __future__ import annotations
 

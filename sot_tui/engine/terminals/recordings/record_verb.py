@@ -1,10 +1,10 @@
 """`sot-tui record`: save an anonymised recording of a terminal's output, for use as a test fixture.
 
-The fixtures test the code that wakes idle agents. The command records either an existing agent terminal (row) or a
-given program. For an agent terminal, it copies the recording that the terminal's host process has made so far. A
-program is run in a new child terminal. The user name, host name and home folder are replaced by placeholders of the
-same length, so that columns stay aligned. Read the file before committing it. The command writes one new file, and
-types nothing into any agent terminal.
+The fixtures test the code that wakes idle agents. The command records either an existing terminal or a given program.
+For an agent terminal, it copies the recording that the terminal's host process has made so far. A program is run in a
+new child terminal. The user name, host name and home folder are replaced by placeholders of the same length, so that
+columns stay aligned. Read the file before committing it. The command writes one new file, and types nothing into any
+agent terminal.
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ def _list_identifying_names(home: CommHome, environ: Mapping[str, str]) -> list[
 
 
 def _read_agent_terminal_recording(home: CommHome, handle: str) -> _TerminalRecording:
-    """Return the output that an agent terminal (row) has recorded since its process last started."""
+    """Return the output that a terminal has recorded since its process last started."""
     contents = registry.read_registry(home)
     handle = handle_spelling.resolve_handle_spelling(home, contents, handle)
     entry = contents.entry(handle) if isinstance(contents, Registry) else None
