@@ -58,7 +58,7 @@ class LocalEngineClient:
     def run_command(self, name: str, /, **fields: object) -> Mapping[str, Any]:
         """Run an engine command and return its outcome. Raises RefusedError if the command fails.
 
-        In the outcome, `succeeded` says whether the command succeeded, and `sentence` is the message for the user.
+        In the outcome, `good` says whether the command succeeded, and `sentence` is the message for the user.
         """
         outcome: Mapping[str, Any] = self.send_request("tui.do", command=name, fields=fields)["outcome"]
         if not outcome["good"]:

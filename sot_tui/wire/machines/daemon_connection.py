@@ -137,7 +137,7 @@ class RemoteDaemonConnection:
     def run_command(self, name: str, /, **fields: object) -> dict[str, Any]:
         """Run a remote command at most once, as the user, and return its outcome. Raises RefusedError on failure.
 
-        In the outcome, `succeeded` says whether the command succeeded, and `sentence` is the message for the user.
+        In the outcome, `good` says whether the command succeeded, and `sentence` is the message for the user.
         """
         reason = self._why_not_user()
         if reason:

@@ -20,20 +20,20 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.workbench import Workbench
 
 
-def find_first_failure(succeeded: int, count: int, passes: Callable[[int], bool]) -> int | None:
+def find_first_failure(passed_count: int, count: int, passes: Callable[[int], bool]) -> int | None:
     """Return the index of a task that fails on top of those before it, or None if all `count` pass together.
 
-    The first `succeeded` tasks are known to pass. `passes(n)` checks the first n.
+    The first `passed_count` tasks are known to pass. `passes(n)` checks the first n.
     """
-    if succeeded == count or passes(count):
+    if passed_count == count or passes(count):
         return None
-    while count - succeeded > 1:
-        middle = (succeeded + count) // 2
+    while count - passed_count > 1:
+        middle = (passed_count + count) // 2
         if passes(middle):
-            succeeded = middle
+            passed_count = middle
         else:
             count = middle
-    return succeeded
+    return passed_count
 
 
 class FailingTargetError(MergeStoppedError):
@@ -74,17 +74,17 @@ class LandingChecks:
         first = earlier[0].plan if earlier else plan
         return None if self._is_target_sound else (plan.target, first.commits.start)
 
-    def find_culprit(self, chain: list[BuiltTask], succeeded: int) -> tuple[int, MergeResult] | None:
+    def find_culprit(self, chain: list[BuiltTask], passed_count: int) -> tuple[int, MergeResult] | None:
         """Return the index of the first task at fault with its failure, or None if all pass together.
 
-        The first `succeeded` tasks are known to pass. Raises FailingTargetError if the target fails alone.
+        The first `passed_count` tasks are known to pass. Raises FailingTargetError if the target fails alone.
         """
 
         def passes(count: int) -> bool:
             return self._passes(chain[:count], is_repeated=count == len(chain))
 
         try:
-            culprit = find_first_failure(succeeded, len(chain), passes)
+            culprit = find_first_failure(passed_count, len(chain), passes)
             # If it passes this time, the search goes on behind it.
             while culprit is not None and self._passes(chain[: culprit + 1], before_blaming=True):
                 culprit = find_first_failure(culprit + 1, len(chain), passes)

@@ -272,10 +272,10 @@ class _Landing:
     def _extend_chain(self, chain: list[BuiltTask], waiting: list[int], start: str) -> list[BuiltTask]:
         """Add to a chain that passes those of the tasks `waiting` with which it still does."""
         while True:
-            succeeded = len(chain)
+            passed_count = len(chain)
             for position in waiting:
                 chain.extend(self._try_building(position, chain, start))
-            blamed = self._checks.find_culprit(chain, succeeded)
+            blamed = self._checks.find_culprit(chain, passed_count)
             if blamed is None:
                 return chain
             culprit, failure = blamed
