@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 ROOT = Path(__file__).parents[1]
-_PACKAGES = ("base", "comm", "wire", "agents", "session", "fleet", "work", "hooks", "setup", "wake")
+_PACKAGES = ("base", "comm", "wire", "agents", "caller", "fleet", "work", "hooks", "setup", "wake")
 DEFAULT_PATHS = (*(f"sot_tui/{package}" for package in _PACKAGES), "sot_tui/notify/claims.py")
 QUICK_TESTS = (
     *sorted(str(path.relative_to(ROOT)) for kind in ("unit", "properties") for path in ROOT.glob(f"tests/*/{kind}")),

@@ -119,8 +119,8 @@ def test_report_outlasts_a_turn_that_is_held_for_mail(report, reply):
 
 def test_question_that_hooks_have_recorded_is_a_result_which_can_be_accepted():
     agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
-    assert read(finish_with(QUESTION, agents=agents))[1].reason == "it asks a question: I need the key"
-    fleet = finish_with(QUESTION, agents=agents, decisions=decided(accepted_version="v1"))
+    assert read(finish_with(QUESTION, registry_entries=agents))[1].reason == "it asks a question: I need the key"
+    fleet = finish_with(QUESTION, registry_entries=agents, decisions=decided(accepted_version="v1"))
     agent, task = read(fleet)
     assert (task.phase, get_reason_agent_needs_user(fleet, agent, NOW)) == (Phase.ACCEPTED, None)
     assert list_merge_warnings(fleet, agent, NOW) == ["It asks a question"]
@@ -128,6 +128,6 @@ def test_question_that_hooks_have_recorded_is_a_result_which_can_be_accepted():
 
 @pytest.mark.parametrize(("answer", "goes_back"), [("SITREP: done", True), (QUESTION, False)])
 def test_failure_does_not_go_back_over_a_question(answer, goes_back):
-    agent, task = read(finish_with(answer, {"state": CheckState.FAILED, "tries": 2, "has_tries_left": True}))
+    agent, task = read(finish_with(answer, {"state": CheckState.FAILED, "max_tries": 2, "has_tries_left": True}))
     assert decide_next_try(CheckRecord("", "", agent.check)).check.will_retry is goes_back
     assert ("I need the key" in explain_check(agent.check, task)) is not goes_back

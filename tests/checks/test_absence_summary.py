@@ -135,7 +135,10 @@ def count(fleet, absence=NIGHT):
         ({"check": {"turn_end": TurnEnd(has_question=True)}}, "1 asks"),
         ({"check": {"changed_tests": ("test_a.py",)}}, "1 passed (1 changed tests)"),
         ({"check": UNCHECKED}, "1 checking"),
-        ({"check": UNCHECKED, "row": EXITED | {"since": FINISHED, "task": ""}, "session": None}, "1 stopped"),
+        (
+            {"check": UNCHECKED, "row": EXITED | {"since": FINISHED, "task_first_line": ""}, "session": None},
+            "1 stopped",
+        ),
         ({"check": UNCHECKED, "queue": STUCK}, "1 stopped"),
         ({"check": UNCHECKED, "state": IDLE, "session": NO_TURN}, "1 stopped"),
     ],

@@ -37,7 +37,7 @@ def test_finished_turn_is_pushed_once_with_its_check():
     [
         ({}, NOW + LONGEST_WAIT_SECS),
         ({"state": IDLE, "absence": Absence(NIGHT.since)}, NOW),
-        ({"faults": (ServiceFailure("checks", "it broke", NOW),)}, NOW),
+        ({"service_failures": (ServiceFailure("checks", "it broke", NOW),)}, NOW),
     ],
     ids=["old", "seen", "pushed without its check"],
 )
@@ -72,9 +72,9 @@ def test_away_mode_makes_one_summary_after_a_quiet_minute_and_no_push_later():
         ({"state": WORKING, "report": {"since": NOW - LONGEST_TURN_SECS}}, True),
         ({"check": CHECKING}, False),
         (at_limit(NOW + LONGEST_WAIT_SECS) | {"queue": CONTINUES}, True),
-        ({"planned": {"task:c": make_task("c", when=StartCondition(AT, NOW + 60), held_since=NOW)}}, True),
+        ({"planned_tasks": {"task:c": make_task("c", when=StartCondition(AT, NOW + 60), held_since=NOW)}}, True),
         (at_limit(NOW + 60) | {"queue": CONTINUES}, False),
-        ({"planned": {"task:c": make_task("c", when=StartCondition(AT, NOW + 60))}}, False),
+        ({"planned_tasks": {"task:c": make_task("c", when=StartCondition(AT, NOW + 60))}}, False),
     ],
 )
 def test_summary_waits_for_results_that_are_still_to_come(other, is_sent):

@@ -233,7 +233,7 @@ async def test_check_on_request_runs_anew_but_not_during_a_turn_and_old_output_i
 async def test_command_that_was_left_running_is_forgotten_only_if_it_ends_by_itself(engine, checks, how):
     await checks.show(report={"parts": (BackgroundTask("1", WORKING, "make docs", 0.0, command=True),)})
     await checks.finish(PASSED)
-    row = {"with its agent": EXITED, "before a resume": {"started": FINISHED + 9}}.get(how, {})
+    row = {"with its agent": EXITED, "before a resume": {"started_at": FINISHED + 9}}.get(how, {})
     with engine.core.get(CheckService).stopping_agent(AGENT if how == "by us" else "row:other"):
         state = await checks.show(row=row)
     assert (state, checks.saved.turn_end.hanging_command) == (

@@ -24,7 +24,7 @@ from tests.planned.stand_ins import (
 
 pytestmark = pytest.mark.guard
 
-TRIES = {"has_tries_left": True, "tries": 3}
+TRIES = {"has_tries_left": True, "max_tries": 3}
 JUST_NOW = {"report": {"since": NOW}}
 HUNK = Hunk("tax.py", 0, 1, 0, 1)
 
@@ -58,7 +58,7 @@ def test_folder_is_checked_only_for_an_agent_that_works_in_it_on_this_machine():
     "changes",
     [
         {"state": ERROR, "session": {"finished": 0.0}},
-        {"row": EXITED | {"interrupted": FINISHED}, "session": None},
+        {"row": EXITED | {"interrupted_at": FINISHED}, "session": None},
         {"state": IDLE, "session": None},
         {"state": IDLE, "session": NO_TURN},
         {"state": DONE, "session": {"finished": 0.0}, **JUST_NOW},

@@ -200,7 +200,8 @@ async def test_stopping_the_retries_withdraws_the_queued_one(engine, checks):
 
 
 @pytest.mark.parametrize(
-    "changes", [{"row": {"is_agent": False}}, {"row": EXITED}, {"state": "", "session": None, "row": {"running": ""}}]
+    "changes",
+    [{"row": {"is_agent": False}}, {"row": EXITED}, {"state": "", "session": None, "row": {"foreground_program": ""}}],
 )
 async def test_tries_are_not_given_to_a_shell_or_another_agent_in_the_folder(checks, changes):
     await checks.store.request_checks(FOLDER, 3)

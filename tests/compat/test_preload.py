@@ -11,7 +11,7 @@ import pytest
 import sot_tui
 from tests.support.polling import until
 
-PRELOADING = ["engine.daemon", "screens.launch", "verbs.notifyd", "verbs.prompt_channel"]
+PRELOADING = ["engine.daemon.foreground", "screens.launch", "verbs.notifyd", "verbs.prompt_channel"]
 MACOS_BACKEND = "sot_tui.base.process_backends.psutil_backend"
 """Linux never loads it. On macOS the first question about a process does, at startup."""
 NOT_NEEDED_LATER = {

@@ -77,7 +77,7 @@ class FinishedTask:
             state,
             row={"root": str(self.folder)},
             session={"turn_started": self.began, "finished": self.ended if state == DONE else 0.0},
-            check={"turn": self.ended, "at": self.ended} | dict(check),
+            check={"turn_stamp": self.ended, "updated_at": self.ended} | dict(check),
             queue=queue,
         )
         self.core.update_fleet(rows=fleet.rows, sessions=fleet.sessions, checks=fleet.checks, queues=fleet.queues)
@@ -174,7 +174,7 @@ async def test_acceptance_settles_a_failure_that_was_there_but_not_a_later_one(t
     assert task.phase is Phase.NEEDS_YOU
     await task.accept()
     assert task.phase is Phase.ACCEPTED
-    await task.show(check=FAILS | {"at": task.engine.clock.now() + 1})
+    await task.show(check=FAILS | {"updated_at": task.engine.clock.now() + 1})
     assert task.phase is Phase.NEEDS_YOU
 
 
@@ -275,7 +275,7 @@ async def test_acceptance_hides_no_problem_of_a_turn_after_the_clock_was_set_bac
 
 async def test_acceptance_hides_no_second_check_that_fails_after_the_clock_was_set_back(task):
     await task.accept()
-    await task.show(check=FAILS | {"at": task.ended - 600})
+    await task.show(check=FAILS | {"updated_at": task.ended - 600})
     assert task.phase is Phase.NEEDS_YOU
 
 

@@ -55,10 +55,10 @@ def start_tasks(*ends):
         finished = at if state == DONE else 0.0
         one = make_fleet(
             state,
-            report={"says": text, "since": at},
+            report={"summary": text, "since": at},
             row={"id": row, "root": make_task(row).folder},
             session={"id": row, "row": row, "turn_started": at - 0.5, "finished": finished},
-            check={"turn": at, "finished_at": at} if finished else UNCHECKED | {"finished_at": 0.0},
+            check={"turn_stamp": at, "turn_ended_at": at} if finished else UNCHECKED | {"turn_ended_at": None},
         )
         fleet = fleet._replace(
             rows={**fleet.rows, row: one.rows[ROW]},
@@ -139,7 +139,7 @@ def test_expired_login_is_pushed_once_while_its_agents_go_on_one_by_one(engine):
 
 def test_failed_task_keeps_its_place_until_its_log_has_said_why():
     unexplained = make_agent(state=ERROR, report={"since": NOW}, check=None)
-    explained = make_agent(state=ERROR, report={"since": NOW, "says": LOGGED_OUT[1]}, check=None)
+    explained = make_agent(state=ERROR, report={"since": NOW, "summary": LOGGED_OUT[1]}, check=None)
     assert takes_a_place(Fleet(), unexplained, NOW + 1)
     assert not takes_a_place(Fleet(), explained, NOW + 1)
     assert not takes_a_place(Fleet(), unexplained, NOW + 60)

@@ -49,8 +49,8 @@ TASK = {"started_tasks": {AGENT: StartedTask("task:tax")}}
 RUNS = {"state": WORKING, "session": {"finished": 0.0, "answer": ""}}
 FIRST = TurnMark(1, FINISHED)
 SET_BACK = FINISHED - 600
-SECOND_TURN = {"session": {"turn_started": SET_BACK - 5, "finished": SET_BACK}, "check": {"turn": SET_BACK}}
-OVERLOADED = RUNS | {"state": ERROR, "report": {"says": "API Error: 529 Overloaded"}}
+SECOND_TURN = {"session": {"turn_started": SET_BACK - 5, "finished": SET_BACK}, "check": {"turn_stamp": SET_BACK}}
+OVERLOADED = RUNS | {"state": ERROR, "report": {"summary": "API Error: 529 Overloaded"}}
 
 
 def play(*steps):
@@ -137,13 +137,13 @@ def test_continue_is_for_one_failed_turn_whatever_the_clock_does():
 
 @pytest.mark.parametrize(("activity", "is_held"), [("", True), ("Reading tax.py", False)])
 def test_expired_login_holds_the_list_until_a_new_try_gets_a_reply(activity, is_held):
-    refused = OVERLOADED | {"report": {"says": "Please run /login · API Error: 401"}}
+    refused = OVERLOADED | {"report": {"summary": "Please run /login · API Error: 401"}}
     fleet = play(refused, RUNS | {"session": NO_TURN | {"turn_started": NOW, "activity": activity}})
     assert bool(ListHolds(fleet, (), NOW).find_hold(StoredTask(make_task("next")))) is is_held
 
 
 def test_task_that_was_stopped_before_it_got_its_prompt_calls_the_user():
-    fleet = play({"row": EXITED | {"ended": ENDED_BY_USER}, "session": None, "check": None, "queue": make_queue()})
+    fleet = play({"row": EXITED | {"end_reason": ENDED_BY_USER}, "session": None, "check": None, "queue": make_queue()})
     status = decide_agent_phase(fleet, get_roster(fleet).find(AGENT), NOW)
     assert (status.cause, status.is_users_doing) == (Cause.STOPPED_BY_USER, False)
 

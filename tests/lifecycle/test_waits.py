@@ -123,7 +123,7 @@ def test_task_whose_agent_could_not_be_resumed_is_unfinished_until_it_has_read_t
 
 
 def plan(**fields):
-    return {"planned": {"task:c": make_task("c", **fields)}}
+    return {"planned_tasks": {"task:c": make_task("c", **fields)}}
 
 
 @pytest.mark.parametrize(

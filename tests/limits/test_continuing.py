@@ -195,8 +195,8 @@ async def test_user_is_told_if_continue_cannot_be_queued(engine):
     ("prompt", "queue"),
     [
         (make_prompt(continuation=Continuation(EPOCH + 60)), {}),
-        (make_prompt(), {"hold": UNDELIVERED, "paused": "it broke"}),
-        (make_prompt(continuation=Continuation(), attempt="plugin:1"), {"paused": "its turn failed"}),
+        (make_prompt(), {"hold": UNDELIVERED, "pause_reason": "it broke"}),
+        (make_prompt(continuation=Continuation(), attempt="plugin:1"), {"pause_reason": "its turn failed"}),
     ],
     ids=["queued", "stuck", "being sent"],
 )

@@ -181,7 +181,7 @@ async def test_hand_over_does_not_stop_the_agent_while_a_prompt_is_being_sent(en
         ({1}, {}, [STOP], "it is busy"),
         ({2}, {}, [STOP, START, STOP, RESUME], "it is busy"),
         ({2, 3}, {}, [STOP, START, STOP], "was not resumed"),
-        (set(), {"phase": ENDED, "ended": "it exited"}, [STOP, START, STOP, RESUME], "did not start ()"),
+        (set(), {"phase": ENDED, "end_reason": "it exited"}, [STOP, START, STOP, RESUME], "did not start ()"),
         (set(), {"kind": "setup"}, [STOP, START, STOP, RESUME], "not ready after"),
     ],
 )

@@ -38,14 +38,14 @@ FINISHED = NOW - 300
 PASS = WorkCheck(CheckState.PASSED, "", FINISHED, FINISHED, "wt/tax", "main", "c1", REPOSITORY, turn_ended_at=FINISHED)
 UNCHECKED, CHECKING, FAILS = ({"state": CheckState[name]} for name in ("AFTER_TURN", "CHECKING", "FAILED"))
 NO_TURN = {"turn_started": 0.0, "finished": 0.0, "answer": ""}
-EXITED = {"phase": "ended_no_respawn", "ended": "it exited with 1"}
+EXITED = {"phase": "ended_no_respawn", "end_reason": "it exited with 1"}
 
 
 def make_fleet(state=DONE, *, report=(), row=(), session=(), check=(), queue=None, **fields):
     """Return a fleet with one agent, whose turn has passed its check. The parts take changes, or None to be absent."""
     status = StatusReport(state, "", REPORT, FINISHED)._replace(**dict(report))
     terminal = RowSnapshot(ROW, ROW, ROW, FOLDER, "claude", "ready", report=status, is_agent=True, started_at=STARTED)
-    terminal = terminal._replace(**{"task": "tax"} | dict(row))
+    terminal = terminal._replace(**{"task_first_line": "tax"} | dict(row))
     talk = Session("claude", "s1", terminal.root, row=ROW, transcript="/logs/s1", title="Round tax", answer="Done.")
     talk = talk._replace(turn_started=STARTED, finished=FINISHED)
     return Fleet(
@@ -71,7 +71,7 @@ def make_agent(**changes):
 def at_limit(until):
     """Return the changes for an agent that a usage limit has stopped."""
     session = {"usage": SessionUsage(refused_until=until)}
-    return {"state": ERROR, "report": {"says": "You've hit your usage limit"}, "session": session}
+    return {"state": ERROR, "report": {"summary": "You've hit your usage limit"}, "session": session}
 
 
 def make_queue(text="Now the refunds", *, sending=False, **state):

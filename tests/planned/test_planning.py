@@ -245,7 +245,7 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE)
         ({"fleet": {"row": {"root": make_task("a").folder}}}, "in use"),
         ({"state_home": make_task("a").folder}, "own files"),
         ({"fleet": {"registry": UNREADABLE}}, "unreadable"),
-        ({"fleet": {"faults": (ServiceFailure("checks", "it broke", NOW),)}}, "it broke"),
+        ({"fleet": {"service_failures": (ServiceFailure("checks", "it broke", NOW),)}}, "it broke"),
     ],
 )
 def test_plan_names_what_would_stop_the_night(engine, monkeypatch, changes, problem):

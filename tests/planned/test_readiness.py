@@ -32,7 +32,7 @@ pytestmark = pytest.mark.guard
 
 CONTINUES = PromptQueue(continuation=Continuation())
 STUCK = make_queue(stuck_agent_key=AGENT)
-TRIES = {"has_tries_left": True, "tries": 3}
+TRIES = {"has_tries_left": True, "max_tries": 3}
 
 
 @pytest.mark.parametrize(
@@ -49,10 +49,10 @@ TRIES = {"has_tries_left": True, "tries": 3}
         ({"queue": STUCK}, False),
         (at_limit(NOW + 60) | {"queue": CONTINUES}, True),
         (at_limit(NOW + 3600) | {"queue": CONTINUES}, False),
-        ({"state": ERROR, "report": {"says": "API Error: 529 Overloaded"}, "reviewed_stops": ()}, True),
+        ({"state": ERROR, "report": {"summary": "API Error: 529 Overloaded"}, "reviewed_stops": ()}, True),
         ({"check": CHECKING | TRIES}, True),
         ({"check": CHECKING | TRIES, "row": EXITED}, False),
-        ({"state": ERROR, "report": {"says": "API Error: 529 Overloaded"}}, False),
+        ({"state": ERROR, "report": {"summary": "API Error: 529 Overloaded"}}, False),
         (at_limit(NOW + 3600) | {"queue": make_queue()}, False),
         ({"check": CHECKING | TRIES, "queue": make_queue(pause_reason="by you")}, False),
         ({"check": UNCHECKED | TRIES}, True),
@@ -96,14 +96,14 @@ CLEAN = {"conflicts": ()}
         (AFTER, {"queue": make_queue(pause_reason="by you")}, "tax has prompts that are not sent"),
         (AFTER, {"check": FAILS}, "tax failed its check"),
         (AFTER, {"check": {"state": CheckState.NOT_RUN}}, "tax could not be checked"),
-        (AFTER, {"check": {"state": CheckState.NOT_RUN, "project_has_none": True}}, "met"),
+        (AFTER, {"check": {"state": CheckState.NOT_RUN, "project_has_no_check": True}}, "met"),
         (AFTER, {"check": {"state": CheckState.NO_CHANGES}}, "met"),
         (AFTER, {"check": {"state": CheckState.BASE_FAILS}}, "tax has a base that fails the check"),
         (AFTER, {"check": {"turn_end": TurnEnd(has_question=True)}}, "tax asks a question"),
         (AFTER, {"check": UNCHECKED, "state": IDLE, "session": NO_TURN}, "tax has not finished a turn"),
         (NEXT_TURN, {"check": CLEAN}, "met"),
-        (NEXT_TURN, {"check": CLEAN | {"finished_at": FINISHED - 1}}, ""),
-        (NEXT_TURN, {"check": CLEAN | {"finished_at": FINISHED - 600}}, "met"),  # the clock was set back
+        (NEXT_TURN, {"check": CLEAN | {"turn_ended_at": FINISHED - 1}}, ""),
+        (NEXT_TURN, {"check": CLEAN | {"turn_ended_at": FINISHED - 600}}, "met"),  # the clock was set back
         (NEXT_TURN, {"check": CLEAN, "queue": LATER_TURN}, ""),
         (NEXT_TURN, {"check": {"conflicts": ("tax.py",)}}, "tax still has a conflict"),
         (NEXT_TURN, {"check": CLEAN | FAILS}, "tax failed its check"),

@@ -93,7 +93,7 @@ async def engine(simulation, monkeypatch):
     monkeypatch.setattr(PromptDispatcher, "wait_until_running", wait_for_queues)
     monkeypatch.setattr(TerminalServices, "require_rows", lambda _: None)
     core.get(TerminalServices).checked.set()
-    return SimpleNamespace(core=core, store=store, schedule=schedule, started=started, commands=commands)
+    return SimpleNamespace(core=core, store=store, schedule=schedule, started_at=started, commands=commands)
 
 
 async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(engine):
@@ -149,11 +149,11 @@ async def test_only_the_user_starts_a_task_if_the_disk_is_nearly_full(engine, mo
         ({}, 0, True),
         ({}, recovery.MAX_RESTARTS, False),
         ({"stop_reason": "stopped at its time limit of 2h"}, 0, False),
-        ({"ended": f"it was {recovery.ENDED_BY_USER}"}, 0, False),
+        ({"end_reason": f"it was {recovery.ENDED_BY_USER}"}, 0, False),
     ],
 )
 async def test_task_cut_off_by_a_reboot_is_resumed_unless_it_was_stopped(engine, row, restarts, is_resumed):
-    cut_off = {"phase": "ended_no_respawn", "ended": "the machine restarted", "interrupted": NOW - 300}
+    cut_off = {"phase": "ended_no_respawn", "end_reason": "the machine restarted", "interrupted_at": NOW - 300}
     fleet = make_fleet("* Working", **cut_off | row)._replace(sessions={})
     later = StoredTask(make_task("later", StartCondition(AT, NOW + 3600)))  # without a task, no round would follow
     await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, restarts=restarts), later)
@@ -167,7 +167,7 @@ async def test_resumed_task_is_continued_or_given_again(engine, monkeypatch, tit
         sent.append(text)
 
     sent = []
-    fleet = make_fleet("o Idle", {"title": title}, interrupted=NOW - 300, started=NOW - 100)
+    fleet = make_fleet("o Idle", {"title": title}, interrupted_at=NOW - 300, started_at=NOW - 100)
     monkeypatch.setattr(PromptDispatcher, "send_prompt_next", send)
     monkeypatch.setattr(recovery.TaskRecovery, "_find_what_it_lacks", lambda *_: asyncio.sleep(0, ""))
     monkeypatch.setattr(recovery.TaskRecovery, "_get_environment", lambda *_: engine.core.environ)

@@ -29,9 +29,9 @@ def stamp(offset=0.0):
     return format_timestamp(NOW + offset)
 
 
-def make_row(state="idle", name="r", says="", since=-100.0, **fields):
+def make_row(state="idle", name="r", summary="", since=-100.0, **fields):
     """Return a terminal in /work/NAME whose Claude Code has reported `state`."""
-    report = StatusReport(state, says, REPORT if state else "", NOW + since)
+    report = StatusReport(state, summary, REPORT if state else "", NOW + since)
     row = RowSnapshot(name, name, name, f"/work/{name}", "claude", "ready", report=report, is_agent=True)
     return row._replace(**fields)
 

@@ -39,7 +39,7 @@ class Weight(NamedTuple):
 
 
 LIGHT = frozenset(
-    {"base", "comm", "keys", "wire", "agents", "github", "session", "fleet", "work", "hooks", "setup", "history"}
+    {"base", "comm", "keys", "wire", "agents", "pulls", "caller", "fleet", "work", "hooks", "setup", "history"}
 )
 
 ROOMS = {

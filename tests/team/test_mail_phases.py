@@ -58,7 +58,7 @@ def test_mail_does_not_resume(changes):
         ({}, False),
         ({"decisions": decided(accepted_version="v1")}, False),
         ({"decisions": decided(rejected_version="v1")}, True),
-        ({"row": {"stop_reason": "stopped at its time limit", "interrupted": NOW - 9}}, True),
+        ({"row": {"stop_reason": "stopped at its time limit", "interrupted_at": NOW - 9}}, True),
     ],
 )
 def test_running_task_is_not_woken_after_a_rejection_or_a_limit(changes, is_held):
@@ -86,7 +86,7 @@ def test_open_question_to_a_sibling_is_a_wait_with_an_end(fleet, cause):
 def test_reply_to_mail_keeps_the_answer_and_an_acceptance_of_its_question():
     end = TurnEnd(answer="Rounded. Refunds too?", answer_end="Refunds too?", has_question=True)
     later = {"finished": NOW - 100, "answer": "Noted.", "is_mail_turn": True}
-    fleet = make_night(session=later, check={"turn": NOW - 100, "turn_end": end, "is_kept": True})
+    fleet = make_night(session=later, check={"turn_stamp": NOW - 100, "turn_end": end, "is_kept": True})
     agent, status = read(fleet)
     assert (agent.session.answer, status.cause) == (end.answer, Cause.QUESTION)
     assert read(fleet._replace(decisions=decided(accepted_version="v1")))[1].phase is Phase.ACCEPTED
@@ -128,5 +128,5 @@ def test_task_is_found_by_its_title(name):
 
 @pytest.mark.parametrize(("age", "keeps_place"), [(2, True), (60, False)])
 def test_codex_keeps_its_place_while_we_approve_its_message(age, keeps_place):
-    fleet = make_night(state=BLOCKED, report={"since": NOW - age}, session={"door": BY_SERVER})
+    fleet = make_night(state=BLOCKED, report={"since": NOW - age}, session={"channel": BY_SERVER})
     assert readiness.takes_a_place(fleet, read(fleet)[0], NOW) is keeps_place

@@ -65,7 +65,7 @@ def test_trust_prompt_or_permission_without_a_plain_no_keeps_only_safe_buttons()
 
 
 def test_yes_still_takes_two_taps_if_a_permission_was_mistaken_for_a_question():
-    fields = {"door": "keys", "kind": "question", "options": ("Yes", "No"), "effects": ("choice", "choice")}
+    fields = {"channel": "keys", "kind": "question", "options": ("Yes", "No"), "effects": ("choice", "choice")}
     assert compose(approval=PhoneApprovalLevel.CONFIRM, **fields).labels == {-1: "Allow…", 2: "No"}
 
 

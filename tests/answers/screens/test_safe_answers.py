@@ -54,7 +54,7 @@ PARTS = {
     "lines": ("Which parts?",),
     "options": ("Cart", "Mail", "Tax"),
     "words": OWN_WORDS,
-    "several": True,
+    "is_multi_select": True,
     "asker": "tester",
 }
 FORM = {"title": "shop asks for input", "lines": ("shop asks for input", "Card number?"), "options": (), "words": ""}

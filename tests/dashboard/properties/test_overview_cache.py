@@ -61,7 +61,7 @@ def make_value(random, field, key):
     def one_of(*values):
         return random.choice(values)
 
-    if field == "agents":
+    if field == "registry_entries":
         state = one_of(None, State.IDLE, State.WORKING, State.DONE, State.BLOCKED)
         agent = RegistryEntry(
             key, one_of("box", "box", "far"), one_of("", "", *TERMINALS), root=one_of(*ROOTS), state=state
@@ -83,10 +83,12 @@ def make_value(random, field, key):
         "mail": InboxSummary(unread=one_of(0, 1), questions=one_of((), (), (request,))),
         "pull_requests": PullRequestStatus(PullRequest(1, feedback=one_of((), ("comment:1",)))),
         "checks": WorkCheck(one_of(CheckState.PASSED, CheckState.FAILED)),
-        "planned": PlannedTask(key, "go", "/a", "/a", "/b", one_of("x", "y"), "claude", held_since=one_of(0, NOW)),
+        "planned_tasks": PlannedTask(
+            key, "go", "/a", "/a", "/b", one_of("x", "y"), "claude", held_since=one_of(None, NOW)
+        ),
         "decisions": Decision(one_of("", "v1"), one_of("", "v1"), NOW + 9000, one_of("v1", "v1", "v2"), NOW + 9000),
         "started_tasks": StartedTask(one_of(*TASK_IDS)),
-        "links": HandleSessionLink(gone=one_of(True, False)),
+        "session_links": HandleSessionLink(gone=one_of(True, False)),
         "requests": request._replace(channel="hook"),
         "queues": PromptQueue((QueuedPrompt("1", "go"),), stuck_agent_key=one_of("", *LIST_KEYS)),
     }[field]
@@ -94,9 +96,15 @@ def make_value(random, field, key):
 
 def change_one_value(random, fleet):
     field, keys = random.choice(
-        [("agents", HANDLES), ("rows", TERMINALS), ("sessions", LIST_KEYS)] * 4
-        + [("mail", HANDLES), ("links", HANDLES), ("mail", HANDLES), ("requests", "1"), ("queues", LIST_KEYS[4:6])]
-        + [("git", ROOTS), ("pull_requests", ROOTS), ("checks", LIST_KEYS), ("planned", ("task:1", "task:2"))]
+        [("registry_entries", HANDLES), ("rows", TERMINALS), ("sessions", LIST_KEYS)] * 4
+        + [
+            ("mail", HANDLES),
+            ("session_links", HANDLES),
+            ("mail", HANDLES),
+            ("requests", "1"),
+            ("queues", LIST_KEYS[4:6]),
+        ]
+        + [("git", ROOTS), ("pull_requests", ROOTS), ("checks", LIST_KEYS), ("planned_tasks", ("task:1", "task:2"))]
         + [("started_tasks", LIST_KEYS[4:7]), ("decisions", TASK_IDS), ("decisions", LIST_KEYS)]
     )
     key = random.choice(keys)
@@ -196,7 +204,7 @@ def test_marks_and_git_status_rebuild_only_the_entry_that_they_are_about():
 
 def test_follower_stands_alone_once_the_task_below_it_is_merged():
     scene = Night([(name, name, "+ Done", "") for name in ("tax", "cart")])
-    window = WindowState(scene)
+    window = DashboardState(scene).local
     below, above = find_folder("tax"), find_folder("cart")
     git = dict(scene.fleet.git)
     git[above] = git[above]._replace(base=git[below].branch)

@@ -211,7 +211,7 @@ async def test_stuck_lock_banner_shows_the_key_in_one_line_and_later_who_cleared
         plain = opened.fleet
         for changes, words in (
             ({"lock": DEAD_HOLDER_LOCK}, "lost. ^r clears it"),
-            ({"lock": DEAD_HOLDER_LOCK, "stance": EngineRole.READ_ONLY}, "lost. ^r details"),
+            ({"lock": DEAD_HOLDER_LOCK, "role": EngineRole.READ_ONLY}, "lost. ^r details"),
             ({"lock": OTHER_MACHINE_LOCK}, "on laptop. Nothing"),
             ({"lock": OTHER_MACHINE_LOCK._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
             ({"lock_cleared": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
@@ -249,7 +249,7 @@ async def test_clearing_a_lock_is_not_offered_if_the_window_is_read_only_or_the_
         async with showing(one, dialog := LockRecoveryDialog(one.app.machine_state, DEAD_HOLDER_LOCK)):
             assert dialog.focused.id == "recover-cancel"
             for change, is_offered in (
-                ({"stance": EngineRole.READ_ONLY}, False),
+                ({"role": EngineRole.READ_ONLY}, False),
                 ({"lock": RegistryLockState()}, True),
                 ({"lock": OTHER_MACHINE_LOCK._replace(dead=True)}, False),
             ):

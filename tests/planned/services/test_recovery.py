@@ -29,7 +29,7 @@ __all__ = ["engine"]
 pytestmark = pytest.mark.guard
 
 RESUMED = {"state": IDLE, "check": UNCHECKED, "session": NO_TURN}
-CUT_OFF = {"interrupted": NOW - 1000}
+CUT_OFF = {"interrupted_at": NOW - 1000}
 UNREADABLE = {"session": NO_TURN | {"agent": "own", "title": ""}}
 STUCK = make_queue("continue", pause_reason="it was not delivered", stuck_agent_key=AGENT)
 TASK = StoredTask(make_task(), RUNNING, row=ROW, run_started_at=STARTED - 5000)

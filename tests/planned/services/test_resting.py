@@ -76,7 +76,7 @@ async def test_finished_agent_is_put_to_rest_after_a_grace_and_not_again_at_once
         {"report": {"parts": (SERVER,)}},
         {"mail": {AGENT: InboxSummary(unread=1)}},
         {"check": FAILS},
-        {"check": {"finished_at": FINISHED - 3600}},
+        {"check": {"turn_ended_at": FINISHED - 3600}},
         {"row": {"agent": "opencode"}, "session": None},
     ],
     ids=[
@@ -101,7 +101,7 @@ async def test_finished_agent_is_stopped_whatever_it_has_left(engine, changes):
         {"row": {"agent": "mine"}, "session": None},
         {"check": CHECKING},
         {"check": UNCHECKED},
-        {"row": {"started": FINISHED + 1}},
+        {"row": {"started_at": FINISHED + 1}},
         {"state": ""},
         {"queue": make_queue(pause_reason="by you")},
         {"session": {"wakes_at": NOW + 600}},
@@ -133,7 +133,7 @@ async def test_keys_that_answered_a_dialog_do_not_keep_a_finished_agent_running(
     assert await rest(engine) == ["rest"]
 
 
-@pytest.mark.parametrize("row", [EXITED, {"started": FINISHED + 1}], ids=["gone", "resumed"])
+@pytest.mark.parametrize("row", [EXITED, {"started_at": FINISHED + 1}], ids=["gone", "resumed"])
 async def test_commands_are_ended_once_after_the_terminal_of_a_finished_task_was_killed(engine, finished, row):
     engine.show(row=row)
     stopper = resting.FinishedAgentStopper(engine.core)

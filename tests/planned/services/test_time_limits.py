@@ -27,7 +27,7 @@ SERVER = BackgroundTask("1", WORKING, "npm start", FINISHED, command=True, port=
 TASK = StoredTask(make_task(time_limit_secs=120), RUNNING, row=ROW)
 REASON = "stopped at its time limit of 2m"
 STOP = [REASON, "interrupt", "stop background work"]
-STOPPED = {"stop_reason": REASON, "interrupted": NOW - 60}
+STOPPED = {"stop_reason": REASON, "interrupted_at": NOW - 60}
 
 
 class Interrupter:

@@ -28,7 +28,7 @@ from tests.support.fake_system import EPOCH, FakeMachine
 __all__ = ["commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard
 
-SHELL = {"agent": "none", "is_agent": False, "running": ""}
+SHELL = {"agent": "none", "is_agent": False, "foreground_program": ""}
 
 
 @pytest.fixture
@@ -102,14 +102,14 @@ async def test_queues_that_are_not_loaded_stay_unchanged_and_a_later_start_finds
 @pytest.mark.parametrize(
     ("first", "queue", "busy", "when", "skips"),
     [
-        (make_prompt(), {"hold": BY_USER, "paused": "paused"}, False, {}, True),
-        (make_prompt(), {"hold": BY_USER, "paused": "paused"}, True, {}, False),
-        (make_prompt(), {"hold": INTERRUPTED, "paused": route.ESC}, True, {}, True),
-        (make_prompt(), {"hold": BY_USER, "paused": "paused"}, False, {"when": LATER}, False),
+        (make_prompt(), {"hold": BY_USER, "pause_reason": "paused"}, False, {}, True),
+        (make_prompt(), {"hold": BY_USER, "pause_reason": "paused"}, True, {}, False),
+        (make_prompt(), {"hold": INTERRUPTED, "pause_reason": route.ESC}, True, {}, True),
+        (make_prompt(), {"hold": BY_USER, "pause_reason": "paused"}, False, {"when": LATER}, False),
         (make_prompt(when=LATER), {}, False, {}, False),
         (
             make_prompt(continuation=Continuation(EPOCH + 60), skips_pause=True),
-            {"paused": route.ERROR, "acknowledged": ""},
+            {"pause_reason": route.ERROR, "acknowledged": ""},
             False,
             {},
             False,

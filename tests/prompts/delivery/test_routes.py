@@ -179,7 +179,7 @@ def write_log(folder, text):
         ("", {}, 10, NOT_NOW),
         ("", {}, 0, None),
         ("", {"age": -1}, 10, NOT_NOW),
-        ("", {"started": EPOCH + 1}, 10, NOT_NOW),
+        ("", {"started_at": EPOCH + 1}, 10, NOT_NOW),
         ("", {"state": WORKING}, 10, None),
         ("", {"state": WORKING}, 60, UNKNOWN),
         ("", {"session": None}, 10, None),
@@ -187,7 +187,7 @@ def write_log(folder, text):
         (None, {}, 10, NOT_NOW),
         (None, {"age": -1}, 10, NOT_NOW),
         (None, {"age": -1, "state": DONE}, 60, UNKNOWN),
-        (None, {"started": EPOCH + 1}, 60, UNKNOWN),
+        (None, {"started_at": EPOCH + 1}, 60, UNKNOWN),
         (None, {"report": StatusReport(IDLE, source=FILE)}, 60, UNKNOWN),
     ],
 )

@@ -20,7 +20,7 @@ from tests.support.fake_system import EPOCH
 
 pytestmark = pytest.mark.guard
 
-PAUSED = {"hold": BY_USER, "paused": "you paused it", "acknowledged": ""}
+PAUSED = {"hold": BY_USER, "pause_reason": "you paused it", "acknowledged": ""}
 CONTINUE = make_prompt("continue", continuation=Continuation(EPOCH, SESSION.id), skips_pause=True)
 LOGGED = SESSION._replace(transcript="/log")
 DELIVERED, NOT_NOW, FAILED, UNKNOWN = DeliveryStatus
@@ -116,7 +116,7 @@ async def test_only_a_due_prompt_resumes_a_resting_agent(engine, monkeypatch, ag
         ({"state": DONE, "age": -1}, [], []),
         ({"state": DONE}, ["continue"], []),
         ({"state": IDLE, "age": -1}, ["continue"], []),
-        ({"state": WORKING, "age": -1, "started": EPOCH + 1, "phase": "starting"}, [], ["continue"]),
+        ({"state": WORKING, "age": -1, "started_at": EPOCH + 1, "phase": "starting"}, [], ["continue"]),
     ],
 )
 async def test_continue_lapses_if_the_agent_has_gone_on_without_it(engine, agent, sent, queued):
@@ -140,7 +140,7 @@ async def test_continue_that_lapses_on_a_guess_reopens_the_stop_and_keeps_other_
     ("agent", "readiness", "paused", "hold"),
     [
         ({"state": ERROR, "says": "It broke"}, {}, route.ERROR, ""),
-        ({"interrupted": EPOCH}, {}, route.CUT_OFF, AGENT_ENDED),
+        ({"interrupted_at": EPOCH}, {}, route.CUT_OFF, AGENT_ENDED),
         ({}, {"stop": route.QUESTION}, route.QUESTION, ""),
         ({}, {"stop": route.ESC}, route.ESC, INTERRUPTED),
     ],
@@ -242,7 +242,7 @@ async def test_old_stop_that_still_shows_after_a_prompt_is_ignored_only_after_a_
     [
         (PAUSED, make_prompt()),
         (
-            {"hold": AGENT_ENDED, "paused": "the agent was ended"},
+            {"hold": AGENT_ENDED, "pause_reason": "the agent was ended"},
             CONTINUE._replace(continuation=Continuation(EPOCH + 60)),
         ),
     ],
@@ -259,7 +259,7 @@ async def test_pause_stays_for_the_other_prompts_after_one_has_skipped_it(engine
     [
         (make_prompt(), {}, UNDELIVERED),
         (make_prompt(when=LATER), {}, ""),
-        (make_prompt(), {"hold": BY_USER, "paused": "you paused it"}, BY_USER),
+        (make_prompt(), {"hold": BY_USER, "pause_reason": "you paused it"}, BY_USER),
     ],
 )
 async def test_waiting_prompt_is_held_if_the_user_types_one(engine, waiting, prompt, queue, hold):

@@ -31,7 +31,7 @@ MAIN_MODULES = (
 )
 MAX_REQUEST_BYTES = 100_000
 _LATE_LIBRARIES = ("watchfiles",)
-_COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "session", "setup", "hooks", "notify", "verbs")
+_COMMAND_PACKAGES = ("base", "comm", "agents", "wire", "work", "fleet", "caller", "setup", "hooks", "notify", "verbs")
 _PR_SET_NAME = 15
 _PR_SET_MM = 35
 _PR_SET_MM_MAP = 14

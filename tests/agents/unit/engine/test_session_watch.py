@@ -118,7 +118,7 @@ async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, sc
         ({"pane": "%2"}, {}, False),
         ({"finished": NOW - 60}, {}, False),
         ({}, {"away": True}, False),
-        ({}, {"stance": EngineRole.READ_ONLY}, False),
+        ({}, {"role": EngineRole.READ_ONLY}, False),
     ],
 )
 async def test_result_stays_unseen_if_the_user_did_not_watch_it_arrive(scene, scanner, fields, fleet, is_seen):

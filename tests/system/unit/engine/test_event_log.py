@@ -147,7 +147,7 @@ CASES = [
     pytest.param(
         [
             UnreadCountsUpdated({"a": InboxSummary(MailCountStatus.COUNTED, 3)}),
-            FleetFieldsUpdated({"events": 4, "aside": {}}),
+            FleetFieldsUpdated({"event_count": 4, "snoozes": {}}),
         ],
         [],
         id="what-the-nav-shows-anyway",

@@ -124,9 +124,9 @@ async def test_agent_not_started_by_the_local_user_gets_no_prompt_and_sets_no_de
     [
         ("none", {}, True),
         ("claude", {}, False),
-        ("none", {"runs": "claude"}, False),
+        ("none", {"foreground_agent": "claude"}, False),
         ("none", {"report": StatusReport(BLOCKED, "", REPORT)}, False),
-        ("none", {"screen": StatusReport(BLOCKED)}, False),
+        ("none", {"screen_report": StatusReport(BLOCKED)}, False),
     ],
 )
 async def test_agent_may_type_only_into_a_plain_shell(ops, agent, seen, is_typed):
