@@ -9,7 +9,7 @@ import pytest
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 from sot_tui.caller import identity, join_isolation, self_files, terminal_self_files
-from tests.protocol.unit.session.joining_session import others, run_by_claude, session
+from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
 
 __all__ = ["others", "session"]
 

@@ -12,7 +12,7 @@ from sot_tui.caller import first_task, rows, self_files, spawning, start_default
 from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import registry
 from sot_tui.wire import client as wire
-from tests.protocol.unit.session.mailing_session import session
+from tests.protocol.unit.caller.mailing_session import session
 
 __all__ = ["session"]
 

@@ -9,7 +9,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import processes
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.caller import server_thread, terminal_self_files
-from tests.protocol.unit.session.joining_session import others, session
+from tests.protocol.unit.caller.joining_session import others, session
 
 __all__ = ["others", "session"]
 

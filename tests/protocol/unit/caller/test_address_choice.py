@@ -21,7 +21,7 @@ from sot_tui.caller import (
 )
 from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import registry
-from tests.protocol.unit.session.joining_session import others, run_by_claude, session
+from tests.protocol.unit.caller.joining_session import others, run_by_claude, session
 from tests.support.fake_session import NOW, FakeSession
 
 __all__ = ["others", "session"]

@@ -7,7 +7,7 @@ from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.caller import rows, spawning, start_defaults, user_check
 from sot_tui.engine.daemon import hosting
 from sot_tui.wire import client as wire, hook_to_engine, local_engine
-from tests.protocol.unit.session.mailing_session import session
+from tests.protocol.unit.caller.mailing_session import session
 
 __all__ = ["session"]
 
