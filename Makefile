@@ -112,6 +112,7 @@ snapshots: $(STAMP) ## regenerate the screen snapshots; review each before you c
 
 pictures: $(STAMP) ## regenerate the pictures in docs/pictures/; review each before you commit it
 	$(BIN)/python -m tools.pictures
+	cp 'snapshots/test_cockpit/test_picture[list-80x24].txt' docs/pictures/list.txt
 
 docs: $(STAMP) ## regenerate the reference pages and docs/internals/scale.md
 	$(BIN)/python tools/pages.py

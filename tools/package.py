@@ -23,6 +23,16 @@ if IS_SUPPORTED_PYTHON:
     from sot_tui.base import about
     from sot_tui.manual import completion, man
 
+_INSTALLATION = """
+Install it and open the dashboard:
+
+    pipx install sot-tui    # or: uv tool install sot-tui
+    sot-tui                 # in your project
+
+It needs Python 3.11 or newer on Linux or macOS.
+"""
+_DOCUMENTATION = "## Documentation\n\nRun `sot-tui man`. The pages in `docs/` come with the source distribution.\n"
+
 
 def describe_build_commit(root: str) -> str:
     """Return the commit that is built. Uncommitted changes add their hash, because pip skips a version that it has."""
@@ -42,11 +52,18 @@ def choose_version(root: str) -> str:
     return about.RELEASE
 
 
-def build_package_description(readme: str) -> str:
-    """Return the README without what only works inside the repository: pictures, links and the table of pages."""
-    text = re.sub(r"(?s)<picture>.*?</picture>\n*|!\[[^]]*\]\([^)]*\)", "", readme.partition("## Documentation")[0])
-    text = re.sub(r"\[([^]]+)\]\((?!https?:)[^)]+\)", r"\1", text)
-    return f"{text}## Documentation\n\nRun `sot-tui man`. The pages in `docs/` come with the source distribution.\n"
+def build_package_description(readme: str, picture: str) -> str:
+    """Return the README for a package index, whose reader has no clone.
+
+    An index shows no file of the package, so the first picture is replaced by one in text. The other pictures, the
+    links and the table of pages are left out.
+    """
+    introduction, _, rest = readme.partition("<picture>")
+    sections = rest[rest.index("\n## ") : rest.index("## Documentation")]
+    sections = re.sub(r"(?s)<picture>.*?</picture>\n*", "", sections)
+    sections = re.sub(r"(?m)^`make demo`.*\n+", "", sections)
+    page = f"{introduction}```text\n{picture.rstrip()}\n```\n{_INSTALLATION}{sections}{_DOCUMENTATION}"
+    return re.sub(r"\[([^]]+)\]\((?!https?:)[^)]+\)", r"\1", page)
 
 
 class DynamicMetadataHook(MetadataHookInterface):
@@ -54,7 +71,9 @@ class DynamicMetadataHook(MetadataHookInterface):
 
     def update(self, metadata: dict[str, Any]) -> None:
         """Set the version and the package description."""
-        page = build_package_description(Path(self.root, "README.md").read_text(encoding="utf-8"))
+        readme = Path(self.root, "README.md").read_text(encoding="utf-8")
+        picture = Path(self.root, "docs/pictures/list.txt").read_text(encoding="utf-8")
+        page = build_package_description(readme, picture)
         metadata.update(
             version=choose_version(self.root) if IS_SUPPORTED_PYTHON else "0",
             readme={"content-type": "text/markdown", "text": page},

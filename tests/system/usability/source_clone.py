@@ -19,7 +19,7 @@ def commit(folder):
 
 
 def clone(folder):
-    for name in ("sot_tui", "tools"):
+    for name in ("sot_tui", "tools", "docs/pictures"):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md", "LICENSE", ".gitignore", ".gitattributes"):
         shutil.copy(ROOT / name, folder)

@@ -33,7 +33,10 @@ def test_wheel_built_from_the_sdist_names_its_commit_and_has_what_an_index_needs
     assert {"LICENSE", "sot-tui.1", "_sot-tui", "sot-tui.fish"} <= {path.name for path in site.rglob("*")}
     page = said.get_payload()
     assert not re.search(r"\]\((?!http)|src=", page)
-    assert page.index("pipx install") < page.index("make ") < page.index("pipx uninstall")
+    picture = (ROOT / "snapshots/test_cockpit/test_picture[list-80x24].txt").read_text()
+    assert picture.rstrip() in page, "run `make pictures`"
+    assert page.index("Needs you ─") < page.index("pipx install sot-tui") < page.index("pipx uninstall")
+    assert not re.search("clone|make (run|demo|test)", page)
 
 
 def test_commit_matches_git_for_any_form_of_the_source(tmp_path):
