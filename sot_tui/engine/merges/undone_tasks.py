@@ -23,7 +23,7 @@ def list_resumable_tasks(fleet: Fleet, commit: str) -> dict[str, MergedTask]:
     return {key: task for key, task in fleet.merged_tasks.items() if task.commit == commit and task.conversation}
 
 
-async def resume_undone_tasks(context: CommandContext, commit: str, asker: int) -> int:
+async def resume_undone_tasks(context: CommandContext, commit: str, caller_pid: int) -> int:
     """List the tasks of an undone landing again, each in its conversation and with no prompt. Return how many."""
     core = context.core
     count = 0
@@ -31,7 +31,7 @@ async def resume_undone_tasks(context: CommandContext, commit: str, asker: int) 
         folder = task.account or catalog.get_agent_definition(task.kind).default_folder(core.environ)
         past = PastConversation(task.conversation, folder)
         started = await context.run_command(
-            CreateRow("", task.folder, task.kind, past=past, title=task.title, caller_pid=asker)
+            CreateRow("", task.folder, task.kind, past=past, title=task.title, caller_pid=caller_pid)
         )
         if started.succeeded:
             count += 1

@@ -1,4 +1,4 @@
-"""Handlers of the commands that change a queue or stop a turn. `conditions/prompt_intake.py` takes new prompts."""
+"""Handlers of the commands that change a queue or stop a turn. `prompt_intake.py` takes new prompts."""
 
 from __future__ import annotations
 

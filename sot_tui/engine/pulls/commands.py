@@ -56,12 +56,12 @@ class PullRequestJobs:
 
     def start(
         self,
-        asker: int,
+        caller_pid: int,
         request: Mapping[str, object],
         on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
         exclusive_folder: str = "",
     ) -> PullRequestJobProgress:
-        """Start a pull request job in the background. `asker` is the pid of the dashboard that requested it.
+        """Start a pull request job in the background. `caller_pid` is the pid of the dashboard that requested it.
 
         Raises RefusedError if another job is changing `exclusive_folder`.
         """
@@ -72,7 +72,9 @@ class PullRequestJobs:
         job = PullRequestJobProgress(os.urandom(8).hex())
         self._jobs[job.id] = job
         self._changed[job.id] = asyncio.Event()
-        self._runner.submit(job.id, partial(self._run_job, job.id, asker, request, on_done), exclusive_folder or job.id)
+        self._runner.submit(
+            job.id, partial(self._run_job, job.id, caller_pid, request, on_done), exclusive_folder or job.id
+        )
         return job
 
     async def wait_for_change(self, job_id: str) -> PullRequestJobProgress:
@@ -109,14 +111,14 @@ class PullRequestJobs:
     async def _run_job(
         self,
         job_id: str,
-        asker: int,
+        caller_pid: int,
         request: Mapping[str, object],
         on_done: Callable[[PullRequestJobProgress], Awaitable[None]],
     ) -> None:
         # This result stands if an unexpected exception passes through, so that the dashboard stops waiting.
         result = PullRequestJobProgress.failure("That did not work, because of an error in sot-tui")
         try:
-            environ = await self._workers.read_environment(asker)
+            environ = await self._workers.read_environment(caller_pid)
             progress = partial(self._record_progress, job_id)
             result = await self._workers.run(PullRequestJobProgress, environ, request, progress=progress)
         except RefusedError as error:

@@ -118,7 +118,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
         for existing in rows.list_rows():
             if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
                 return StartRowResult(succeeded=True, message="", row=existing.id)
-        shell = await rows.create_terminal(replace(wanted, asker=command.caller_pid, size=command.size))
+        shell = await rows.create_terminal(replace(wanted, caller_pid=command.caller_pid, size=command.size))
     if isinstance(shell, TerminalRequestRefused):
         return build_refusal_result(shell)
     return StartRowResult(succeeded=True, message=f"opened a shell in {shell.cwd}", row=shell.id)

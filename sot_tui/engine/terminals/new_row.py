@@ -142,7 +142,7 @@ def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewT
         account=request.account,
         command=request.command,
         folder=planned.folder,
-        asker=request.caller_pid,
+        caller_pid=request.caller_pid,
         size=request.size,
         past=request.past,
         arguments=permission_modes.apply_start_mode(

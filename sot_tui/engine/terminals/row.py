@@ -167,7 +167,7 @@ class NewTerminalSpec:
     runtime: str = ""
     command: tuple[str, ...] = ()
     folder: str = ""
-    asker: int = 0
+    caller_pid: int = 0
     """The pid of the process whose environment the row inherits; 0 for the engine's."""
     size: tuple[int, int] | None = None
     beside: str = ""

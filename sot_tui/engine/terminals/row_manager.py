@@ -153,7 +153,7 @@ class RowManager:
         self, spec: NewTerminalSpec, caller_env: Mapping[str, str] | None = None
     ) -> Row | TerminalRequestRefused:
         """Create a terminal and start its agent. A refused request changes nothing (docs/reference/socket.md)."""
-        environ = caller_env or await self.capsules.resolve_agent_environment(spec.asker)
+        environ = caller_env or await self.capsules.resolve_agent_environment(spec.caller_pid)
         if not spec.agent:
             definition = catalog.DEFAULT if spec.autostart_claude else catalog.SHELL
             spec = replace(spec, agent=definition.key)

@@ -114,7 +114,7 @@ def build_push_content(
 
     With `confirming`, build the second push that asks the user to confirm, if the request needs one.
     """
-    # `door` says how a request is answered. `KEYS` means a dialog that was read from the agent's terminal.
+    # The channel `KEYS` means a dialog that was read from the agent's terminal.
     on_screen = request.channel == KEYS
     options = {
         number: label

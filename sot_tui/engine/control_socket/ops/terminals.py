@@ -102,7 +102,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
         runtime=request.get_string("runtime", ""),
         folder=request.get_string("folder", ""),
         # A request from another machine arrives through sshd, whose environment is not the user's terminal's.
-        asker=request.peer.pid if request.peer.hello.host.lower() == context.host.lower() else 0,
+        caller_pid=request.peer.pid if request.peer.hello.host.lower() == context.host.lower() else 0,
         arguments=_parse_agent_arguments(request),
         replaces_ended=request.get_bool("replace_ended"),
     )
@@ -110,7 +110,7 @@ async def create_row(context: OpContext, request: OpRequest) -> OpReply:
     if denied:
         return denied
     author = await _describe_caller_for_log(context, request)
-    from_user = bool(wanted.asker) and not author
+    from_user = bool(wanted.caller_pid) and not author
     definition = catalog.get_agent_definition(wanted.agent or catalog.DEFAULT.key)
     problem = arguments.find_agent_start_argument_error(definition, wanted.arguments, from_user=from_user)
     if problem:
