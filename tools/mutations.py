@@ -284,7 +284,7 @@ MUTATIONS = (
             "caller/user_check", "if _is_orphaned_process(pid) else", "if False else",
           "no_persons"),
     _answer("an agent may type into another's dialog", "engine/control_socket/ops/terminals",
-          "fleet_row.report.is_blocked or fleet_row.screen.is_blocked or agent_kind_in_terminal(fleet_row)",
+          "fleet_row.report.is_blocked or fleet_row.screen_report.is_blocked or agent_kind_in_terminal(fleet_row)",
           "False", "has_no_door"),
     _answer("any lock holder counts as the engine", "base/process_backends/procfs",
           'entry.kind == "FLOCK" and entry.exclusive', "True", "false_engine"),

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.guard
 
 CONTINUES = PromptQueue(continuation=Continuation())
 NIGHT = Absence(NOW - 30000, NOW)
-AWAY = {"away": True, "absence": Absence(NIGHT.since)}
+AWAY = {"is_away": True, "absence": Absence(NIGHT.since)}
 
 
 def push(*steps):

@@ -206,7 +206,7 @@ async def test_stopping_the_retries_withdraws_the_queued_one(engine, checks):
 async def test_tries_are_not_given_to_a_shell_or_another_agent_in_the_folder(checks, changes):
     await checks.store.request_checks(FOLDER, 3)
     await checks.show(**changes)
-    assert not (checks.saved and checks.saved.tries)
+    assert not (checks.saved and checks.saved.max_tries)
 
 
 async def test_request_is_saved_with_a_bounded_number_of_tries_that_a_later_one_keeps(engine, checks):

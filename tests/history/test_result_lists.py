@@ -33,7 +33,7 @@ def open_screen(kind, window):
     return Unmounted(window.state, (80, 24), ignore, ignore)
 
 
-@pytest.mark.parametrize("field", ["fault", "warning"])
+@pytest.mark.parametrize("field", ["error", "warning"])
 @pytest.mark.parametrize(
     ("kind", "command", "result"),
     [

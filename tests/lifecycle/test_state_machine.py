@@ -147,7 +147,7 @@ def to_facts(task, now, *, can_wait_end=True):
         decided_at=decision.decided_at,
         has_turn_since_decision=task.turn_at > decision.decided_at,
         has_answer_since_decision=task.turn_at > decision.decided_at,
-        has_result_since_decision=task.check.updated_at > decision.decided_at,
+        has_result_since_decision=task.check.result_stamp > decision.decided_at,
         has_merge_since_decision=task.merge_at > decision.decided_at,
         landing=Finding(landings[task.merge], since=task.merge_at) if task.merge in landings else None,
     )
@@ -207,7 +207,17 @@ def test_thousands_of_lives_of_one_task_break_no_promise():
 
 def to_fleet(tasks):
     """Return the fleet that the terminals, the logs, the registry and the services would report."""
-    fields = ("agents", "rows", "sessions", "mail", "queues", "checks", "started_tasks", "decisions", "merges")
+    fields = (
+        "registry_entries",
+        "rows",
+        "sessions",
+        "mail",
+        "queues",
+        "checks",
+        "started_tasks",
+        "decisions",
+        "merges",
+    )
     parts = {name: {} for name in fields}
     for task in tasks:
         name = task.name
@@ -219,8 +229,8 @@ def to_fleet(tasks):
             name, name, name, f"/src/{name}", "claude", "ready", handle=name, is_agent=True, task_first_line=name
         )
         row = row._replace(report=StatusReport(reported, "", REPORT, task.turn_at), started_at=START - 900)
-        parts["rows"][name] = row._replace(interrupted_at=task.turn_at if task.turn == "killed" else 0.0)
-        parts["agents"][name] = RegistryEntry(
+        parts["rows"][name] = row._replace(interrupted_at=task.turn_at if task.turn == "killed" else None)
+        parts["registry_entries"][name] = RegistryEntry(
             name,
             "box",
             name,

@@ -37,13 +37,17 @@ from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, U
 
 LIST = identify_list(make_task())
 ENTRY = RegistryEntry("tax", "box", ROW, root=FOLDER, state=State.IDLE, last_seen=format_timestamp(NOW))
-WAITS = {"agents": {"tax": ENTRY._replace(state=State.WAITING, waiting="for the refunds task")}}
+WAITS = {"registry_entries": {"tax": ENTRY._replace(state=State.WAITING, waiting="for the refunds task")}}
 FOLLOWS = StartCondition(AFTER, 0, "tax", FOLDER)
 
 
 def make_night(**changes):
     """Return a fleet with one planned task, whose finished turn the user has seen."""
-    defaults = {"state": IDLE, "agents": {"tax": ENTRY}, "started_tasks": {AGENT: StartedTask("task:tax", LIST)}}
+    defaults = {
+        "state": IDLE,
+        "registry_entries": {"tax": ENTRY},
+        "started_tasks": {AGENT: StartedTask("task:tax", LIST)},
+    }
     return make_fleet(**defaults | changes)
 
 

@@ -41,7 +41,7 @@ def engine(engine, monkeypatch):
         async def act(*_):
             engine.actions.append(name)
             if name == "restart" and not engine.refusal:
-                engine.show(interrupted=EPOCH - 60)
+                engine.show(interrupted_at=EPOCH - 60)
             return engine.refusal
 
         return act
@@ -88,7 +88,7 @@ async def test_continue_requested_for_the_reset_waits_for_it(engine):
 
 
 async def test_second_continue_is_not_queued_for_an_interrupted_turn(engine):
-    engine.show(interrupted=EPOCH - 60)
+    engine.show(interrupted_at=EPOCH - 60)
     engine.route.report(busy=True)
     await engine.enqueue("continue")
     assert not (await engine.run_command(ContinueStoppedAgents())).succeeded
@@ -106,7 +106,7 @@ async def test_agent_whose_own_timer_cannot_be_stopped_is_not_told_to_continue_t
     ("refusal", "queued", "sent"), [(None, [], ["continue"]), (None, ["task"], ["task"]), (REFUSED, [], [])]
 )
 async def test_continue_restarts_an_ended_agent_and_gives_it_one_turn(engine, refusal, queued, sent):
-    engine.show(phase=ENDED, interrupted=EPOCH - 60)
+    engine.show(phase=ENDED, interrupted_at=EPOCH - 60)
     engine.refusal = refusal
     await engine.enqueue(*(make_prompt(text, first_task=True) for text in queued))
     outcome = await engine.run_command(ContinueStoppedAgents())

@@ -103,7 +103,7 @@ def list_changes(tracker, fleet, now):
 def test_old_or_reworded_report_is_not_a_change():
     changes = TurnTracker(Fleet(), NOW, ["r0"])
     asks = StatusReport("blocked", "rm?", REPORT, NOW + 2)
-    assert not list_changes(changes, fleet_of(asks._replace(source=SCREEN), way="screen"), NOW + 2)
+    assert not list_changes(changes, fleet_of(asks._replace(source=SCREEN), way="screen_report"), NOW + 2)
     for report, states in (
         (StatusReport("done", "", REPORT, NOW - 1), []),
         (asks._replace(since=NOW + 3), [State.BLOCKED]),

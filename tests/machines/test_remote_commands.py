@@ -107,7 +107,7 @@ def test_machine_reports_only_its_own_agents_and_cannot_hide_a_request_here():
     own = listings.fetch_agents(SimpleNamespace(send_request=lambda _: listing))
     assert [item["handle"] for item in own["agents"] + own["needs_you"]] == ["own", "own"]
     assert "\r" not in listings.format_remote_agents([MachineReply(ATLAS, own)])
-    local = {"needs": [need(channel="hook")]}
+    local = {"needs": [need(door="hook")]}
     merged = listings.merge_pending_request_listings(local, [MachineReply(ATLAS, {"needs": [need()]})])
     assert [item["id"] for item in merged["needs"]] == ["n1", "n1@atlas"]
 

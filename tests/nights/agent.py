@@ -51,7 +51,7 @@ class Agent(scripted_claude.Agent):
         self.history.add(self.name, what, **fields)
 
     def recall(self, what):
-        return [event for event in self.history.read() if event.who == self.name and event.topic == what]
+        return [event for event in self.history.read() if event.who == self.name and event.what == what]
 
     def run(self):
         tty.setraw(0)

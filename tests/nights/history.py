@@ -45,9 +45,9 @@ def tell_story(events):
     story = []
     for event in events:
         details = {key: value for key, value in vars(event).items() if key not in {"at", "who", "what"}}
-        if event.topic == "is_compared":
+        if event.what == "is_compared":
             continue
-        if event.topic == "shows":
+        if event.what == "shows":
             summaries = {line["name"]: _summarize_line(line) for line in event.lines}
             details = {name: summaries.get(name, "not listed") for name in shown | summaries}
             details = {name: summary for name, summary in details.items() if shown.get(name) != summary}
@@ -55,7 +55,7 @@ def tell_story(events):
             if not details:
                 continue
         words = ", ".join(f"{key}: {_shorten(value)}" for key, value in details.items() if value)
-        story.append(f"{event.at - events[0].at:6.1f}  {event.who} {event.topic}  {words}".rstrip())
+        story.append(f"{event.at - events[0].at:6.1f}  {event.who} {event.what}  {words}".rstrip())
     return story
 
 

@@ -145,7 +145,7 @@ class Night:
 
     def _sleep_until_limits_reset(self):
         """A limit resets at a time of day. If the clock has been set back since, let those minutes pass."""
-        offsets = [0.0, *(event.offset for event in self.history.read() if event.topic == "sets_clock")]
+        offsets = [0.0, *(event.offset for event in self.history.read() if event.what == "sets_clock")]
         if offsets[-1] < max(offsets) and any(line["state"] == "limited" for line in self.lines):
             self.step_clock(max(offsets) - offsets[-1])
 

@@ -21,7 +21,7 @@ class Checker:
 
     def follow(self, events):
         for event in events[self._judged :]:
-            self.broken += self._judge([rule for rule in _ALWAYS if event.topic in rule.kinds], event)
+            self.broken += self._judge([rule for rule in _ALWAYS if event.what in rule.kinds], event)
             self.truth.apply(event)
         self._judged = len(events)
 

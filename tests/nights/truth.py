@@ -71,7 +71,7 @@ class Truth:
 
     def apply(self, event):
         task = self.tasks.get(event.who) or self.tasks.get(getattr(event, "task", ""))
-        if handler := getattr(self, f"_on_{event.topic}", None):
+        if handler := getattr(self, f"_on_{event.what}", None):
             handler(event, task)
 
     def _on_starts(self, event, task):

@@ -44,7 +44,7 @@ def test_request_is_allowed_with_others_only_for_the_same_command_and_project(ca
     changes = {
         "two requests": {"requests": {**fleet.requests, "t2": second._replace(id="t2", command="rm -r db")}},
         "question": {"requests": {"t0": first, "t1": second._replace(kind="question")}},
-        "allowed": {"allowed": ("t1",)},
+        "allowed": {"allowed_request_ids": ("t1",)},
         "no project": {"checks": {key: check._replace(repository="") for key, check in fleet.checks.items()}},
     }
     fleet = fleet._replace(**changes.get(case, {}))

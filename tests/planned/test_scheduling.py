@@ -93,7 +93,7 @@ async def engine(simulation, monkeypatch):
     monkeypatch.setattr(PromptDispatcher, "wait_until_running", wait_for_queues)
     monkeypatch.setattr(TerminalServices, "require_rows", lambda _: None)
     core.get(TerminalServices).checked.set()
-    return SimpleNamespace(core=core, store=store, schedule=schedule, started_at=started, commands=commands)
+    return SimpleNamespace(core=core, store=store, schedule=schedule, started=started, commands=commands)
 
 
 async def test_tasks_start_in_order_and_not_before_their_time_if_slots_are_few(engine):

@@ -256,7 +256,7 @@ async def test_failure_goes_to_its_agent_only_while_it_is_current_and_no_try_is_
         assert (bool(dialog.explain_why_action_unavailable("reply")), opened.widget_text("#check-facts")) == (True, "")
         await opened.pilot.pause()
         scene.answers[ReadCheckOutput] = CheckOutput(error="no answer")
-        show(at=NOW)
+        show(updated_at=NOW)
         await opened.until(lambda: opened.widget_text("#check-facts") == "no answer")
         scene.answers[ReadCheckOutput] = CheckOutput(message="It failed")
         show(at=NOW)

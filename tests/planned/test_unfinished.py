@@ -116,7 +116,7 @@ def finish(answer="Done.", parts=(), **doubts):
 )
 def test_answer_that_ends_in_a_question_is_recognised(answer, ending):
     end = finish(answer)[1].check.turn_end
-    assert end.answer_end * end.asks == ending
+    assert end.answer_end * end.has_question == ending
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def test_ambiguous_command_sends_nothing(run, engine, sent, words):
 
 
 def test_zero_is_a_literal_answer_to_an_open_question(run, engine):
-    engine.needs = [need(free_text_meaning="Your answer")]
+    engine.needs = [need(words="Your answer")]
     run("answer", "n1", "0")
     assert engine.commands == [("answer_need", {"id": "n1", "numbers": [], "text": "0"})]
 
@@ -89,7 +89,9 @@ def test_text_from_the_engine_cannot_overwrite_a_line(run, engine, monkeypatch):
     engine.outcome |= {"good": True}
     monkeypatch.setattr(task_file, "read_task_file", lambda *_: planned)
     monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
-    monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: SimpleNamespace(**engine.outcome))
+    monkeypatch.setattr(
+        replying, "send_reply_to_mail_question", lambda *_: SimpleNamespace(message=engine.outcome["sentence"])
+    )
     assert run("despawn", "shop/tax")[1] == run("answer", "n1", "1")[1] == out.splitlines(keepends=True)[0]
 
 

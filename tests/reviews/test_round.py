@@ -74,7 +74,7 @@ class Morning(Night):
         agent = get_roster(self.fleet).find(command.agent)
         version = self.statuses[agent.work_folder].work_version
         decisions = {key: decision for key, decision in self.fleet.decisions.items() if key != agent.task_id}
-        verdict = {AcceptTask: "accepted", RejectTask: "rejected"}.get(type(command))
+        verdict = {AcceptTask: "accepted_version", RejectTask: "rejected_version"}.get(type(command))
         if verdict:
             decisions[agent.task_id] = Decision(decided_at=NOW, version=version, read_at=NOW, **{verdict: version})
         self.show(self.fleet._replace(decisions=decisions))

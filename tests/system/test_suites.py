@@ -34,5 +34,5 @@ def test_most_specific_of_overlapping_entries_decides(test_id, markers, expected
 
 
 def test_file_with_a_journey_or_a_guard_is_collected():
-    names = ("merging/test_day_terminal.py", "checks/test_what_is_checked.py", "merging/test_merge_model.py")
+    names = ("merges/test_day_terminal.py", "checks/test_what_is_checked.py", "merges/test_merge_model.py")
     assert [has_only_slow_tests(ROOT / "tests" / name) for name in names] == [False, False, True]

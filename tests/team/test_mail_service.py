@@ -37,7 +37,7 @@ async def core(engine):
 def show(core, sibling, **changes):
     """List the task `tax` with these changes, and the task `b` in the state `sibling`."""
     fleet = add_sibling(make_night(**changes), state=sibling)
-    fields = ("agents", "rows", "sessions", "checks", "started_tasks", "mail", "unwoken")
+    fields = ("registry_entries", "rows", "sessions", "checks", "started_tasks", "mail", "mail_notice_failures")
     core.update_fleet(**{name: getattr(fleet, name) for name in fields})
 
 

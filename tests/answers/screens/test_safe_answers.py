@@ -53,11 +53,16 @@ PARTS = {
     "title": "Which parts?",
     "lines": ("Which parts?",),
     "options": ("Cart", "Mail", "Tax"),
-    "words": OWN_WORDS,
+    "free_text_meaning": OWN_WORDS,
     "is_multi_select": True,
     "asker": "tester",
 }
-FORM = {"title": "shop asks for input", "lines": ("shop asks for input", "Card number?"), "options": (), "words": ""}
+FORM = {
+    "title": "shop asks for input",
+    "lines": ("shop asks for input", "Card number?"),
+    "options": (),
+    "free_text_meaning": "",
+}
 
 
 @pytest.fixture(autouse=True)

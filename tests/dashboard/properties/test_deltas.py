@@ -59,6 +59,8 @@ pytestmark = pytest.mark.bytes
 # Any text at all, halves of surrogate pairs and the bytes of a path that is no UTF-8 included.
 TEXT = st.text(st.characters(exclude_categories=()), max_size=8)
 NUMBER = st.floats(allow_nan=False, allow_infinity=False)
+TIME = NUMBER.map(lambda time: time or None)
+"""A time that may be absent. JSON spells None as 0, so it is never 0."""
 COUNT = st.integers(0, 1 << 40)
 JSON = st.none() | st.booleans() | st.integers() | TEXT | st.lists(st.integers(), max_size=2)
 
@@ -95,12 +97,13 @@ ROW = st.builds(
     TEXT,
     TEXT,
     handle=TEXT,
-    since=NUMBER,
+    since=TIME,
     report=REPORT,
     screen_report=REPORT,
     foreground_program=st.none() | TEXT,
     last_session=st.none(),
-    interrupted_at=NUMBER,
+    interrupted_at=TIME,
+    started_at=TIME,
 )
 USAGE = st.builds(
     SessionUsage,
@@ -204,12 +207,12 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
             continuation=st.none() | st.builds(Continuation, NUMBER, TEXT),
         )
     ),
-    planned_tasks=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, arguments=st.tuples(TEXT))),
-    checks=mapping(st.builds(make_check, st.sampled_from(CheckState), TEXT, NUMBER, st.tuples(TEXT))),
+    planned_tasks=mapping(st.builds(PlannedTask, *[TEXT] * 7, when=WHEN, held_since=TIME, arguments=st.tuples(TEXT))),
+    checks=mapping(st.builds(make_check, st.sampled_from(CheckState), TEXT, TIME, st.tuples(TEXT))),
     reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
-    merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), NUMBER, TEXT)),
+    merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), TIME, TEXT)),
     hand_overs=mapping(TEXT),
-    started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), NUMBER, TEXT, NUMBER, st.tuples(TEXT))),
+    started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), TIME, TEXT, TIME, st.tuples(TEXT))),
     decisions=mapping(
         st.builds(
             Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION, WORK, st.tuples(TEXT), MARK, MARK, st.tuples(NUMBER)
@@ -221,7 +224,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     shell_landings=st.tuples(TEXT),
     keeps_decisions=st.booleans(),
     allowed_request_ids=st.tuples(TEXT),
-    absence=st.builds(Absence, NUMBER, NUMBER),
+    absence=st.builds(Absence, TIME, TIME),
     last_lock_removal=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),
 )
 
@@ -295,18 +298,18 @@ def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
     "said",
     [
         [],
-        {"registry_entries": []},
-        {"registry_entries": {"put": {"a": 3}}},
-        {"registry_entries": {"put": []}},
-        {"registry_entries": {"gone": "a"}},
-        {"registry_entries": {"order": ["a"]}},
-        {"registry_entries": {"else": 1}},
+        {"agents": []},
+        {"agents": {"put": {"a": 3}}},
+        {"agents": {"put": []}},
+        {"agents": {"gone": "a"}},
+        {"agents": {"order": ["a"]}},
+        {"agents": {"else": 1}},
         {"mail": {"put": {"a": {"trust": "certain"}}}},
-        {"registry_entries": {"patch": {"unlisted": {"summary": "a"}}}},
+        {"agents": {"patch": {"unlisted": {"summary": "a"}}}},
         {"patch": {"host": {}}},
         {"patch": {"registry": {"read_at": 1 << 60}}},
-        {"role": "hosts"},
-        {"service_failures": [{"duty": "x"}]},
+        {"stance": "hosts"},
+        {"faults": [{"duty": "x"}]},
         {"revision": True},
         {"home": None},
     ],

@@ -163,7 +163,7 @@ def test_selected_need_is_shown_and_the_others_are_counted_if_they_do_not_fit():
     ("prepare", "problem"),
     [
         (lambda atlas: setattr(atlas, "outage", OUTAGE), "atlas offline for 4m"),
-        (lambda atlas: setattr(atlas, "machine_list_error", "damaged"), "list of machines unreadable"),
+        (lambda atlas: setattr(atlas.dashboard, "machine_list_error", "damaged"), "list of machines unreadable"),
         (lambda atlas: change(atlas.client, registry=UNREADABLE), "atlas: address book unreadable"),
         (lambda atlas: change(atlas.client, lock=DEAD_HOLDER_LOCK), "atlas: locked"),
         (lambda atlas: make_read_only(atlas.client), "atlas: read-only"),

@@ -30,11 +30,11 @@ def add_draft(window, **fields):
     ("prepare", "words"),
     [
         (lambda w: w.scene.put("api", "? make"), ["1 asks"]),
-        (lambda w: setattr(w.state, "is_loading_machines", True), ["Loading"]),
+        (lambda w: setattr(w.state.dashboard, "is_loading_machines", True), ["Loading"]),
         (lambda w: change(w.scene, registry=UNREADABLE), ["unreadable"]),
         (lambda w: (w.scene.put("api", "? make"), change(w.scene, registry=UNREADABLE)), ["1 asks", "unreadable"]),
         (lambda w: make_read_only(w.state.dashboard.add_machine(HOSTILE, Scene({})).client), [f"{SHOWN}: read-only"]),
-        (lambda w: setattr(w.state, "machines_not_shown", (HOSTILE,)), [f"{SHOWN} not shown"]),
+        (lambda w: setattr(w.state.dashboard, "machines_not_shown", (HOSTILE,)), [f"{SHOWN} not shown"]),
         (lambda w: change(w.scene, mail={"operator-box": unread_summary(2)}), ["2 messages"]),
         (lambda w: add_draft(w, send_error="offline"), ["1 not sent"]),
         (lambda w: make_read_only(w.scene), ["Read-only"]),

@@ -59,7 +59,7 @@ async def test_read_only_window_writes_no_marks_file(window):
 
 async def test_drafts_for_the_same_address_on_two_machines_are_both_kept_and_saved_on_exit(window):
     for machine in window.state.dashboard.machines.values():
-        machine.get_or_add_machine_draft(Draft("api-box", "api-box", f"for {machine.machine}"))
+        machine.get_or_add_machine_draft(Draft("api-box", "api-box", f"for {machine.name}"))
     await window.state.dashboard.save_before_exit()
     assert len(window.scene.commands_of_type(SaveDraft)) == 2
 
@@ -67,7 +67,7 @@ async def test_drafts_for_the_same_address_on_two_machines_are_both_kept_and_sav
 async def test_message_to_an_offline_machine_stays_a_draft(window):
     atlas = window.state.dashboard.machines["atlas"]
     atlas.outage = OUTAGE
-    assert not await atlas.drafts.send_draft(atlas.get_or_add_machine_draft(Draft("far-box", "far-box", "hello")))
+    assert not await atlas.dashboard.drafts.send_draft(atlas.get_or_add_machine_draft(Draft("far-box", "far-box", "hello")))
     assert not atlas.client.commands_of_type(SendMessage)
 
 

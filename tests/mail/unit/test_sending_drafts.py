@@ -301,7 +301,7 @@ async def test_both_versions_of_a_draft_edited_in_two_windows_are_kept(engine, w
     third = DashboardState(engine).local
     first.text = "first"
     second.text = "second"
-    await other.drafts.save(second)
+    await other.dashboard.drafts.save(second)
     await window.dashboard.drafts.save(first)
     await third.dashboard.drafts.save(write_message(third, "third"))
     assert engine.stored == ["first", "second", "third"]
@@ -312,10 +312,10 @@ async def test_failed_draft_save_keeps_the_old_copy_and_is_retried(engine, windo
     other, (draft,) = await open_window(engine)
     draft.text = "edited"
     engine.refusing = {SaveDraft}
-    await other.drafts.save(draft)
-    assert (engine.stored, other.last_outcome.succeeded) == (["mine"], False)
+    await other.dashboard.drafts.save(draft)
+    assert (engine.stored, other.dashboard.last_outcome.succeeded) == (["mine"], False)
     engine.refusing = set()
-    await other.drafts.save(draft)
+    await other.dashboard.drafts.save(draft)
     assert "edited" in engine.stored
 
 
@@ -329,7 +329,7 @@ async def test_reload_drops_a_draft_only_if_it_was_certainly_deleted(engine, win
     if state == "unreadable":
         engine.answers[LoadDrafts] = SavedDraftList(errors=("it broke",))
         assert not await window.dashboard.drafts.was_sent_or_deleted_elsewhere(draft)
-        assert (await open_window(engine))[0].last_outcome.message == "it broke"
+        assert (await open_window(engine))[0].dashboard.last_outcome.message == "it broke"
     await window.dashboard.drafts.load_stored_drafts(reload=True)
     assert window.dashboard.drafts.list_unsent() == [draft] * (state not in {"deleted", "open"})
     assert (window.dashboard.drafts.get(draft.slot) is None) == (state == "deleted")

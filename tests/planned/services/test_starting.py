@@ -137,7 +137,7 @@ async def test_ended_agent_in_the_projects_folder_does_not_block_a_start(engine,
 async def test_start_repeated_after_a_kill_reuses_its_agent(engine, starter, phase, calls):
     engine.terminals.listed.append(make_row(phase=phase))
     stored = await starter.start(owns_folder=True)
-    assert (stored.stage, stored.run_started_at, starter.agents, engine.terminals.calls) == (RUNNING, 0, [], calls)
+    assert (stored.stage, stored.run_started_at, starter.agents, engine.terminals.calls) == (RUNNING, None, [], calls)
 
 
 async def test_start_makes_no_second_worktree_after_a_kill(starter):

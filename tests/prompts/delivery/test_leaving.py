@@ -29,7 +29,7 @@ WORKING = {OUTSIDE: SESSION._replace(report=SESSION.report._replace(state="worki
 
 def test_daemon_is_needed_if_anything_waits_for_one():
     waiting = [
-        {"away": True},
+        {"is_away": True},
         {"planned_tasks": {"1": PlannedTask("1", "task", "/", "api", "/", "task", "claude")}},
         {"hand_overs": {"api": "codex"}},
         {"rows": {"api": ROW._replace(phase=ENDED, last_session=SESSION)}},

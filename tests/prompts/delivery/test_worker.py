@@ -250,7 +250,7 @@ async def test_old_stop_that_still_shows_after_a_prompt_is_ignored_only_after_a_
 async def test_pause_stays_for_the_other_prompts_after_one_has_skipped_it(engine, queue, second):
     await engine.enqueue(make_prompt("fix", skips_pause=True), second, **queue)
     await sleep(1)
-    assert (engine.route.sent, engine.queue.pause_reason) == (["fix"], queue["paused"])
+    assert (engine.route.sent, engine.queue.pause_reason) == (["fix"], queue["pause_reason"])
 
 
 @pytest.mark.parametrize("waiting", [{"needs_typing": True, "obstacle": "type there"}, {"obstacle": DRAFT}])

@@ -22,7 +22,7 @@ def subject(tmp_path):
 
 
 def problems(findings):
-    return "\n".join(f"{one.topic}: {one.fact} ({one.step})" for one in findings if one.level is not FindingLevel.OK)
+    return "\n".join(f"{one.what}: {one.fact} ({one.step})" for one in findings if one.level is not FindingLevel.OK)
 
 
 def write(path, text=""):

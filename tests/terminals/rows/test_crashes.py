@@ -76,7 +76,7 @@ async def test_exit_after_the_user_did_not_trust_the_folder_is_not_a_crash(bench
         (capsule.run_folder / last_screen.FILE).write_text(saved)
         capsule.exit(exit=1)
         await bench.restart_engine()
-        assert bench.row.has_crashed == crashed
+        assert bench.row.crashed == crashed
 
 
 async def test_engine_start_resumes_the_conversation_of_a_killed_terminal(bench):
@@ -127,7 +127,7 @@ async def test_too_frequent_crashes_stop_the_restarts_once_the_agent_is_gone(ben
         patch.setattr(orphans, "stop_orphaned_agent", lambda *_: "it does not end")
         assert (await bench.poll(2), bench.row.phase) == (None, Phase.UNREACHABLE)
         assert bench.row.activation_error == "it does not end"
-    assert (await bench.poll(), bench.row.phase, bench.row.has_crashed) == (None, Phase.TERMINAL, True)
+    assert (await bench.poll(), bench.row.phase, bench.row.crashed) == (None, Phase.TERMINAL, True)
     bench.clock.advance(capsule_manager.CRASH_WINDOW_SECS + 1)
     assert (await bench.poll(), bench.row.phase) == (None, Phase.TERMINAL)
 
@@ -137,7 +137,7 @@ async def test_manual_restart_forgets_the_crashes_that_had_stopped_the_row(bench
     await bench.poll()
     bench.managed().crashes.extend([bench.clock.monotonic()] * 5)
     row = await bench.rows.restarts.restart_agent("shop")
-    assert (row.has_crashed, row.end_reason) == (False, "")
+    assert (row.crashed, row.ended) == (False, "")
     bench.started[-1].kill()
     assert await bench.poll(2) == 1
 
@@ -155,7 +155,7 @@ async def test_manual_restart_forgets_the_crashes_that_had_stopped_the_row(bench
 async def test_recorded_exit_is_reported_once_and_only_a_failure_is_a_crash(bench, command, ending, crashed):
     (await bench.create(command=command)).exit(**ending)
     await bench.poll()
-    assert (bench.row.phase, bench.row.has_crashed) == (Phase.ENDED, crashed)
+    assert (bench.row.phase, bench.row.crashed) == (Phase.ENDED, crashed)
     await bench.restart_engine()
     assert sum("has ended" in line for line in bench.log) == 1
 
@@ -226,7 +226,7 @@ async def test_stop_ends_the_run_of_a_row_that_was_not_polled_yet(bench):
     capsule = await bench.create()
     await bench.restart_engine(monitors=False)
     row = await bench.rows.stop_agent("shop", "enough")
-    assert (capsule.is_alive, row.run, row.end_reason) == (False, capsule.request.run, "it exited with 0 (enough)")
+    assert (capsule.is_alive, row.run, row.ended) == (False, capsule.request.run, "it exited with 0 (enough)")
 
 
 async def test_viewer_invents_no_end_if_the_terminal_does_not_answer(bench):

@@ -58,12 +58,12 @@ def test_any_later_report_closes_a_dialog_that_was_seen_open():
 async def test_dialog_is_recorded_only_after_it_has_lasted_and_overwrites_nothing(scene, obstacle):
     entry = {"workspace_id": "r", "floor": "user", "state": "working"}
     scene.write_registry(h=entry)
-    core = load_registry(scene, make_row("blocked", says="Run it?"))
+    core = load_registry(scene, make_row("blocked", summary="Run it?"))
     async with running(dialog_facts.record_dialog_changes_forever, core):
         await asyncio.sleep(dialog_facts.DEBOUNCE_SECS / 2)
         core.set_writes_paused(paused=obstacle == "paused")
         if obstacle == "too brief":
-            core.update_fleet(rows={"r": make_row("blocked", says="Another?")})
+            core.update_fleet(rows={"r": make_row("blocked", summary="Another?")})
         elif obstacle == "a hook wrote":
             scene.write_registry(h=entry | {"note": "newer"})
         elif obstacle == "damaged":

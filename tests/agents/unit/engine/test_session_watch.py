@@ -117,7 +117,7 @@ async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, sc
         ({}, {}, True),
         ({"pane": "%2"}, {}, False),
         ({"finished": NOW - 60}, {}, False),
-        ({}, {"away": True}, False),
+        ({}, {"is_away": True}, False),
         ({}, {"role": EngineRole.READ_ONLY}, False),
     ],
 )

@@ -95,7 +95,7 @@ async def test_reset_condition_waits_for_the_time_that_the_agent_named(scene):
 
 @pytest.mark.usefixtures("git")
 async def test_condition_without_a_usable_time_stores_neither_an_old_time_nor_infinity(scene):
-    judge = ConditionJudge(scene.make_core(make_fleet(make_row("error", says=LIMIT))))
+    judge = ConditionJudge(scene.make_core(make_fleet(make_row("error", summary=LIMIT))))
     assert (await judge.resolve(StartCondition(MERGED, name="r"))).at == NOW
     assert (await judge.resolve(StartCondition(RESET), "/work/r")).at == 0
 
@@ -161,7 +161,7 @@ async def test_merge_from_before_this_wait_or_turn_releases_nothing(scene, git, 
 
 
 async def test_condition_is_not_met_if_it_is_unknown_or_the_limit_continues(scene):
-    core = scene.make_core(make_fleet(make_row("error", says=LIMIT)))
+    core = scene.make_core(make_fleet(make_row("error", summary=LIMIT)))
     assert await ConditionJudge(core).judge(StartCondition(RESET, NOW - 1), find(core)) == ConditionVerdict()
     verdict = await ConditionJudge(core).judge(StartCondition("eclipse"), find(core))
     assert (verdict.is_met, verdict.needs_user) == (False, True)

@@ -157,7 +157,7 @@ async def test_unseen_result_is_still_unseen_after_a_restart(scene, monkeypatch)
     await terminal.tell("done")
     await terminal.connect(run="2")
     await terminal.tell("idle")
-    assert (terminal.shown.report.state, terminal.shown.interrupted_at) == ("done", 0)
+    assert (terminal.shown.report.state, terminal.shown.interrupted_at) == ("done", None)
     for state in ("working", "idle"):
         await terminal.tell(state)
     assert terminal.shown.report.state == "idle", "the next turn has replaced it"

@@ -29,7 +29,7 @@ def test_combined_lists_have_every_agent_exactly_once():
 def test_remote_or_second_entry_of_a_terminal_gets_no_data_of_another_agent():
     remote = make_entry("far", host="atlas", root="/work/r", workspace_id="r")
     twins = (make_entry(name, workspace_id="r") for name in ("a", "b"))
-    parts = {"sessions": {"row:r": session()}, "links": {"far": HandleSessionLink(gone=True)}}
+    parts = {"sessions": {"row:r": session()}, "session_links": {"far": HandleSessionLink(gone=True)}}
     roster = get_roster(make_fleet(remote, *twins, make_row(), pull_requests=feedback(1), **parts))
     far = roster.find("far")
     assert (far.row, far.session, far.link.gone, far.pull_request.pull) == (None, None, False, None)

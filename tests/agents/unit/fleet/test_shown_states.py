@@ -149,7 +149,7 @@ def test_old_note_is_not_shown_if_there_is_a_transcript():
 def test_reset_time_of_a_limit_is_unknown_if_no_window_is_used_up_now():
     windows = (RateLimitWindow(300, 100, NOW - 9000, NOW), RateLimitWindow(10080, 40, NOW + 9000, NOW))
     fleet = make_fleet(
-        make_row("error", says=LIMIT), sessions={"row:r": SESSION._replace(usage=SessionUsage(windows=windows))}
+        make_row("error", summary=LIMIT), sessions={"row:r": SESSION._replace(usage=SessionUsage(windows=windows))}
     )
     assert first(fleet).status(NOW).until == 0
 
@@ -161,7 +161,7 @@ def test_limit_whose_message_asks_a_question_cannot_be_continued_from():
 
 @pytest.mark.parametrize(("since", "notices"), [(-1, 0), (-100, 1), (-9000, 0)])
 def test_unsettled_or_long_past_limit_is_not_announced(since, notices):
-    fleet = make_fleet(make_row("error", says=LIMIT, since=since))
+    fleet = make_fleet(make_row("error", summary=LIMIT, since=since))
     assert len(list(find_unreported_usage_limits(fleet, NOW, ()))) == notices
 
 

@@ -194,7 +194,7 @@ NO_NEWS = {
         make_fleet(),
         make_fleet(make_entry(host="atlas", state=State.DONE, status_at=stamp(5))),
     ),
-    "a limit from before": (make_fleet(), make_fleet(make_row("error", says=LIMIT))),
+    "a limit from before": (make_fleet(), make_fleet(make_row("error", summary=LIMIT))),
     "the same result again": (make_fleet(make_row("done")), make_fleet(make_row("done", since=5))),
     "a redrawn dialog": (on_screen("Run", -5), on_screen("Run it?", 5)),
 }
@@ -216,6 +216,6 @@ def test_old_mail_does_not_raise_a_new_alert_when_it_is_first_counted():
 @pytest.mark.parametrize(("state", "says"), [("done", "Done"), ("blocked", "permission prompt")])
 def test_change_waits_briefly_for_its_text_to_reach_the_transcript(state, says):
     fleet = make_fleet(
-        make_row(state, says=says, since=19), sessions={"row:r": Session("claude", "s", transcript="/log")}
+        make_row(state, summary=says, since=19), sessions={"row:r": Session("claude", "s", transcript="/log")}
     )
     assert list_news(make_fleet(), fleet) == []

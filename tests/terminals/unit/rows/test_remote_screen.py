@@ -23,8 +23,8 @@ class Remote:
     """A machine with one agent, whose daemon gives the same answer to every request."""
 
     def __init__(self):
-        self.agent = SimpleNamespace(host=f"far{HOSTILE}", workspace_id="ws-1", done=True)
-        self.fleet = SimpleNamespace(agents={"api": self.agent}, host="box", is_host=True)
+        self.agent = SimpleNamespace(host=f"far{HOSTILE}", workspace_id="ws-1", is_done=True)
+        self.fleet = SimpleNamespace(registry_entries={"api": self.agent}, host="box", is_host=True)
         self.route = "route"
         self.answer = reply(lines=["hi"])
         self.operations = []
