@@ -44,7 +44,7 @@ async def test_line_shows_the_headline_or_else_the_page_says_that_there_is_none(
     [("SITREP: cents are kept", "Check passed. cents are kept"), (QUESTION, "Asks a question. I need the key")],
 )
 def test_push_gives_the_headline_once(report, body):
-    assert push((finish_with(f"I have looked at the cart.\n{report}", state=DONE, agents={}), NOW)) == [body]
+    assert push((finish_with(f"I have looked at the cart.\n{report}", state=DONE, registry_entries={}), NOW)) == [body]
 
 
 @pytest.mark.parametrize(("chosen", "tries", "words"), [(0, 2, "goes back once"), (1, 1, "waits for you")])
@@ -80,7 +80,7 @@ async def test_merge_plan_shows_the_headline(keys):
 def test_question_that_hooks_have_recorded_is_listed_as_a_result():
     agents = {"tax": ENTRY._replace(state=State.BLOCKED, question="I need the key", fact="question")}
     scene = make_scene()
-    scene.show(finish_with(QUESTION, agents=agents))
+    scene.show(finish_with(QUESTION, registry_entries=agents))
     line = DashboardState(scene).local.find_agent_list_entry(read(scene.fleet)[0].id)
     assert (line.has_result, line.awaits_decision) == (True, True)
 

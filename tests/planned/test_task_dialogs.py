@@ -259,7 +259,7 @@ async def test_failure_goes_to_its_agent_only_while_it_is_current_and_no_try_is_
         show(updated_at=NOW)
         await opened.until(lambda: opened.widget_text("#check-facts") == "no answer")
         scene.answers[ReadCheckOutput] = CheckOutput(message="It failed")
-        show(at=NOW)
+        show(updated_at=NOW)
         await opened.until(lambda: opened.widget_text("#check-facts") == "It failed")
         show(will_retry=True)
         assert "on its way" in dialog.explain_why_action_unavailable("reload")

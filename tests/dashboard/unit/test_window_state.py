@@ -67,7 +67,9 @@ async def test_drafts_for_the_same_address_on_two_machines_are_both_kept_and_sav
 async def test_message_to_an_offline_machine_stays_a_draft(window):
     atlas = window.state.dashboard.machines["atlas"]
     atlas.outage = OUTAGE
-    assert not await atlas.dashboard.drafts.send_draft(atlas.get_or_add_machine_draft(Draft("far-box", "far-box", "hello")))
+    assert not await atlas.dashboard.drafts.send_draft(
+        atlas.get_or_add_machine_draft(Draft("far-box", "far-box", "hello"))
+    )
     assert not atlas.client.commands_of_type(SendMessage)
 
 

@@ -16,7 +16,7 @@ from sot_tui.fleet.values import Absence, EngineRole, Fleet, RowSnapshot
     ("value", "text"),
     [
         (CommandOutcome(succeeded=True, message="sent"), '{"good": true, "sentence": "sent"}'),
-        (ResumeCommandLine(error="gone"), '{"text": "", "fault": "gone"}'),
+        (ResumeCommandLine(text="", error="gone"), '{"text": "", "fault": "gone"}'),
         (Absence(since=5.0, until=None), '{"since": 5.0, "until": 0.0}'),
     ],
     ids=["own keys", "inherited key", "absent time"],
