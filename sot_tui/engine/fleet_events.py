@@ -160,9 +160,8 @@ def apply_event_to_fleet(fleet: Fleet, event: FleetEvent) -> Fleet:
 
 def _strip_fields_changing_every_poll(fleet: Fleet) -> tuple[Fleet, bool]:
     """Blank out the fields that change with every poll, so that they alone do not cause a repaint."""
-    lock = (
-        _FREE if fleet.lock.inspection_count == 1 else fleet.lock
-    )  # a lock seen only once is probably a write in progress
+    # A lock that was seen only once is probably a write in progress.
+    lock = _FREE if fleet.lock.inspection_count == 1 else fleet.lock
     untimed_lock = lock._replace(age_s=0.0, inspection_count=0, first_mono=0.0, inspected_at=0.0)
     return fleet._replace(registry=fleet.registry._replace(read_at=None), lock=untimed_lock), lock.is_stuck
 

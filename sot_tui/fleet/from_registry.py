@@ -105,9 +105,8 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
         initial = build_fleet_from_registry(home, environ, settings, snapshot)
     except (SotError, OSError):
         return None
-    others = {
-        handle: agent for handle, agent in initial.registry_entries.items() if handle != initial.operator
-    }  # not joined yet
+    # The user has not joined yet.
+    others = {handle: agent for handle, agent in initial.registry_entries.items() if handle != initial.operator}
     return initial._replace(
         operator="", registry_entries=MappingProxyType(others), snoozes=snoozes.read_snoozes(home, environ).by_handle
     )

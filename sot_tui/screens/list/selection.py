@@ -104,10 +104,9 @@ class AgentSelection:
 
     @property
     def selected_agent_machine_state(self) -> MachineState:
-        """The window state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
-        has_choice = (
-            len(self._machine_state.dashboard.machines) > 1
-        )  # the key line asks hundreds of times for each update
+        """The state of the selected agent's machine, or of the dashboard's own if nothing is selected."""
+        # The key line asks hundreds of times for each update.
+        has_choice = len(self._machine_state.dashboard.machines) > 1
         return self._machine_state.dashboard.get_machine(self.selected_entry if has_choice else None)
 
     def find_machine_with_unread_mail(self) -> MachineState | None:
