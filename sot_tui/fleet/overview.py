@@ -159,6 +159,12 @@ class AgentListEntry(NamedTuple):
         return self.task_status is not None and self.task_status.is_blocked
 
     @property
+    def is_accepted_without_changes(self) -> bool:
+        """Whether it is a task that is settled although nothing of it will land."""
+        is_accepted = self.task_status is not None and self.task_status.phase is Phase.ACCEPTED
+        return is_accepted and self.check is not None and self.check.state is CheckState.NO_CHANGES
+
+    @property
     def has_page(self) -> bool:
         """Whether the entry's review opens with what was asked and answered, and leads on to the next task."""
         return self.has_result or self.awaits_decision
@@ -318,7 +324,8 @@ def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since
     task = entry.task_status
     check = entry.check
     phase = task.phase if task else None
-    result_section = _find_section_of_result(agent, phase, why, check) if entry.has_result else None
+    has_open_result = entry.has_result and not entry.is_accepted_without_changes
+    result_section = _find_section_of_result(agent, phase, why) if has_open_result else None
     # NUL sorts first, which keeps a repository next to its worktrees. Within a project the name decides, because the
     # id can change when a session gets an address.
     project = entry.project
@@ -375,7 +382,7 @@ def _find_need_of_shared_login(fleet: Fleet, agent: AgentView, now: float) -> At
 
 
 def _find_section_of_result(
-    agent: AgentView, phase: Phase | None, why: AttentionReason | None, check: WorkCheck | None
+    agent: AgentView, phase: Phase | None, why: AttentionReason | None
 ) -> AgentListSection | None:
     """Return the section that a finished task has by its phase, or None if its agent's state decides."""
     if why not in {None, AttentionReason.DONE}:  # a question or a failure comes before the phase
@@ -385,8 +392,6 @@ def _find_section_of_result(
     if phase is Phase.NEEDS_YOU:
         # If the agent has no need and is not snoozed, the user stopped the task, and may take its work as it is.
         return None if why or is_snoozed(agent) else AgentListSection.REVIEW
-    if phase is Phase.ACCEPTED and check and check.state is CheckState.NO_CHANGES:
-        return None  # nothing is left to do
     return _SECTION_OF_PHASE.get(phase) if phase else None
 
 

@@ -6,7 +6,6 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.git.check import CheckState
 from sot_tui.engine.client import LANDED, NO_CHANGE, REJECTED, REMOVED, STILL_OPEN, UNKNOWN_OUTCOME, PastTask
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.fleet.checks.morning import list_merged_tasks, read_cost, was_only_cleaned_up
@@ -86,7 +85,7 @@ def _describe_listed_tasks(fleet: Fleet, now: float) -> dict[str, PastTask]:
         folders.add(entry.folder)
         finished_at = agent.check.turn_ended_at if agent.check else None
         outcome = _OUTCOME_OF_PHASE.get(entry.task_status.phase, STILL_OPEN)
-        if entry.task_status.phase is Phase.ACCEPTED and entry.check and entry.check.state is CheckState.NO_CHANGES:
+        if entry.is_accepted_without_changes:
             outcome = NO_CHANGE
         tasks[agent.task_id] = PastTask(
             title=entry.title,

@@ -40,7 +40,7 @@ def format_check_badge(line: AgentListEntry, now: float) -> StyledTextSpan | Non
         return None  # a question, an error or the title needs the room
     # A result keeps its word when main moves. Its page says that the landing checks it again.
     words = describe_check(check._replace(has_base_moved=False), line.task_status)
-    if check.state is CheckState.NO_CHANGES and line.task_status and line.task_status.phase is Phase.ACCEPTED:
+    if line.is_accepted_without_changes:
         words = Cause.NO_CHANGES.value
     if not words:
         return None
