@@ -214,7 +214,7 @@ async def test_stuck_lock_banner_shows_the_key_in_one_line_and_later_who_cleared
             ({"lock": DEAD_HOLDER_LOCK, "role": EngineRole.READ_ONLY}, "lost. ^r details"),
             ({"lock": OTHER_MACHINE_LOCK}, "on laptop. Nothing"),
             ({"lock": OTHER_MACHINE_LOCK._replace(holder="x" * 63 + " pid 9")}, "lost. ^r details"),
-            ({"lock_cleared": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
+            ({"last_lock_removal": RegistryLockRemoval("", "another process (box pid 4390)", NOW)}, "(box pid 4390)"),
         ):
             opened.engine.show(plain._replace(**changes))
             await opened.until(lambda words=words: words in opened.screen_text().split("\n")[1], words)

@@ -30,12 +30,13 @@ __all__ = ["start_row_manager"]
 DASHBOARD = """
 import asyncio, os, sys
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine import client, socket_client
+from sot_tui.engine import client
+from sot_tui.engine.window import socket_client
 
 async def main():
     engine = await socket_client.connect_to_engine(get_current_comm_home(), os.environ, sys.argv[1], asyncio.to_thread)
     for command in (client.StopAgentTerminal(sys.argv[2], remove=False), client.ResumeRow(sys.argv[2])):
-        assert (await engine.run_command(command)).good
+        assert (await engine.run_command(command)).succeeded
     await engine.close()
 
 socket_client.HANDSHAKE_SECS = 60

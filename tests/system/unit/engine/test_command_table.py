@@ -98,7 +98,10 @@ def test_second_handler_for_a_command_is_an_error():
 
 @pytest.mark.slow
 def test_client_knows_every_command_without_importing_the_handlers():
-    code = "import sys; from sot_tui.engine import client, socket_client; print(len(client.COMMANDS), *sys.modules)"
+    code = (
+        "import sys; from sot_tui.engine import client; from sot_tui.engine.window import socket_client; "
+        "print(len(client.COMMANDS), *sys.modules)"
+    )
     count, *modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
     assert int(count) == len(COMMANDS)
     assert "sot_tui.engine.commands" not in modules

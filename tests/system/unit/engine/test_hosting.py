@@ -244,7 +244,7 @@ def test_command_is_refused_with_the_reason_if_nothing_may_be_written(command: o
 # -- below an agent ---------------------------------------------------------------------------------------------------
 
 _BELOW = (
-    "import sys; from sot_tui.comm.home import get_current_comm_home; from sot_tui.engine import hosting; "
+    "import sys; from sot_tui.comm.home import get_current_comm_home; from sot_tui.engine.daemon import hosting; "
     "print(hosting.get_read_only_reason(get_current_comm_home(), requested=False))"
 )
 
