@@ -289,9 +289,9 @@ def test_only_the_changed_handle_is_transferred(fleet: Fleet) -> None:
     was = fleet._replace(registry_entries=MappingProxyType(agents))
     newer = was._replace(registry_entries=MappingProxyType(agents | {"one": RegistryEntry("one", summary="b")}))
     said = fleet_deltas.compute_fleet_delta(was, newer)
-    assert list(said) == ["registry_entries"]
-    assert list(said["registry_entries"]) == ["put"]
-    assert list(said["registry_entries"]["put"]) == ["one"]
+    assert list(said) == ["agents"]
+    assert list(said["agents"]) == ["put"]
+    assert list(said["agents"]["put"]) == ["one"]
 
 
 @pytest.mark.parametrize(

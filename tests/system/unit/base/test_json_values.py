@@ -1,58 +1,47 @@
-"""A record keeps its released form in JSON, whatever its fields are called in Python."""
+"""The codec, as stored files use it."""
 
-import json
+from __future__ import annotations
+
+import subprocess
+import sys
+from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base.git.check import WorkCheck
-from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command, encode_value
-from sot_tui.engine.client import CommandOutcome, GetResumeCommand, ResumeCommandLine
-from sot_tui.fleet.reading.fleet_deltas import apply_fleet_delta, compute_fleet_delta
-from sot_tui.fleet.reading.terminal_lists import decode_terminal_from_list, encode_terminal_as_list
-from sot_tui.fleet.values import Absence, EngineRole, Fleet, RowSnapshot
+from sot_tui.base import json_values
+from sot_tui.base.json_file import DamagedFileError, JsonFile
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet import queue_file
+from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 
-@pytest.mark.parametrize(
-    ("value", "text"),
-    [
-        (CommandOutcome(succeeded=True, message="sent"), '{"good": true, "sentence": "sent"}'),
-        (ResumeCommandLine(text="", error="gone"), '{"text": "", "fault": "gone"}'),
-        (Absence(since=5.0, until=None), '{"since": 5.0, "until": 0.0}'),
-    ],
-    ids=["own keys", "inherited key", "absent time"],
-)
-def test_record_is_written_and_read_in_its_released_form(value, text):
-    assert json.dumps(encode_value(value)) == text
-    assert decode_value(type(value), json.loads(text)) == value
+def read_queues(folder: Path, queue: object) -> object:
+    home = get_current_comm_home()
+    environ = {"HOME": str(folder)}
+    JsonFile(home.disk, queue_file.queue_file_path(environ)).write({"queues": {"a": queue}, "delivered": []})
+    return queue_file.read_queue_file(home, environ).queues
 
 
-def test_command_is_sent_with_its_released_keys():
-    assert encode_command(GetResumeCommand("r", caller_pid=7)) == {"asker": 7, "row": "r"}
+def test_codec_with_named_tuples_loads_no_slow_module() -> None:
+    code = (
+        "import sys; before = set(sys.modules)\n"
+        f"from {json_values.__name__} import decode_value, encode_value\n"
+        "from sot_tui.fleet.queue_file import QueueFileContents\n"
+        "encode_value(decode_value(QueueFileContents, {'queues': {'a': {'acknowledged': None}}}))\n"
+        "print(*{'typing', 'dataclasses'} & (set(sys.modules) - before))"
+    )
+    assert subprocess.check_output([sys.executable, "-c", code], text=True).split() == []
 
 
-@pytest.mark.parametrize(
-    ("kind", "data", "error"),
-    [
-        (CommandOutcome, {"succeeded": True}, "unknown field 'succeeded'"),
-        (CommandOutcome, {}, "missing field 'good'"),
-        (WorkCheck, {"at": None}, "at: None is no float"),
-    ],
-)
-def test_python_form_is_refused_and_the_error_names_the_key(kind, data, error):
-    with pytest.raises(JsonDecodingError, match=f"^{error}$"):
-        decode_value(kind, data)
+def test_stored_queue_of_another_version_is_read(tmp_path: Path) -> None:
+    queue = {"prompts": [{"id": "1", "text": "go", "queued_at": 5, "new": 1}], "new": 1}
+    assert read_queues(tmp_path, queue) == {"a": StoredPromptQueue((StoredPrompt("1", "go", 5.0),))}
 
 
-def test_delta_and_its_patches_have_the_released_form():
-    before = Fleet(checks={"a": WorkCheck(turn_ended_at=5.0)})
-    after = Fleet(role=EngineRole.VIEWER, checks={"a": WorkCheck()})
-    delta = compute_fleet_delta(before, after, by_field=True)
-    assert delta == {"stance": "viewer", "checks": {"patch": {"a": {"finished_at": 0.0}}}}
-    assert apply_fleet_delta(before, delta) == after
-
-
-def test_terminal_as_a_list_has_zero_for_each_absent_time():
-    row = RowSnapshot("r", "r", "r", "/r", "claude", "ready")
-    sent = json.loads(json.dumps(encode_terminal_as_list(row)))
-    assert [sent[row._fields.index(name)] for name in ("since", "interrupted_at", "started_at")] == [0.0] * 3
-    assert decode_terminal_from_list(sent) == row
+@pytest.mark.parametrize("queue", [{}, {"prompts": None}, {"prompts": [{"id": "1"}]}, {"prompts": [], "hold": 1}])
+def test_stored_queue_of_wrong_shape_is_damaged_not_empty(tmp_path: Path, queue: object) -> None:
+    with pytest.raises(DamagedFileError):
+        read_queues(tmp_path, queue)
