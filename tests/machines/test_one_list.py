@@ -152,7 +152,7 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
 async def test_window_on_one_machine_lists_no_local_agent_and_acts_there(comm_home, atlas):
     async with dashboard(comm_home, only="atlas", shop={"state": "blocked"}) as opened:
         await opened.until(lambda: not opened.lines.line_keys and "Nobody needs you" in opened.widget_text("#top"))
-        assert opened.nav.selection.selected_agent_machine_state.machine == "atlas"
+        assert opened.nav.selection.selected_agent_machine_state.name == "atlas"
         await ask_on(atlas, "which branch?")
         await opened.until(lambda: opened.lines.line_keys == ("@atlas/api",))
 
