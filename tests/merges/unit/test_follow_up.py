@@ -47,8 +47,7 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     problem = next(reason for reason in AttentionReason if reason is not AttentionReason.DONE)
     cases = ((None, State.IDLE), (problem, State.IDLE), (None, State.WORKING))
     lines = [
-        SimpleNamespace(agent=line.agent, task_first_line=line.task_status, why=why, state=state)
-        for why, state in cases
+        SimpleNamespace(agent=line.agent, task_status=line.task_status, why=why, state=state) for why, state in cases
     ]
     summaries = [
         progress_text.format_merge_summary_for_agent_list(scene.fleet, item, NOW) for item in (*lines, moved_on)
