@@ -52,9 +52,6 @@ def test_right_conversation_resumes_if_three_others_share_its_folder(machine, se
     def goes_on(place, topic, word):
         """Say a word in a row, see what the model is sent, and return the conversations that have the word."""
         row = AgentInRow(machine, machine.ask("workspace.list")["workspaces"][place]["workspace_id"])
-        if agent == "codex" and place:
-            row.wait_for_state("blocked", "Folder access")
-            row.answer("1")
         row.wait_for_text(topic)
         row.wait_for_state("idle")
         row.submit_prompt(word)
