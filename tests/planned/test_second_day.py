@@ -104,9 +104,11 @@ def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_d
         ("a", "5 of 5"),
         ("a", "the last task"),
         ("Escape", "Accepted ─"),
-        ("W", "1 no change, 3 open, 1 rejected"),
-        ("Escape", "Accepted ─"),
     ):
+        dashboard.press(key)
+        dashboard.wait_for_text(text)
+    dashboard.wait_for_text("1 to review   2 accepted")  # the last acceptance must arrive before W is opened
+    for key, text in (("W", "1 no change, 3 open, 1 rejected"), ("Escape", "Accepted ─")):
         dashboard.press(key)
         dashboard.wait_for_text(text)
     dashboard.press("M")
