@@ -265,7 +265,9 @@ class PromptDispatcher:
             return False
         runner.wake.set()  # the worker's last readiness may be seconds old
         await wait_for_event(runner.stepped, REPLY_SECS)
-        return queue.hold == INTERRUPTED or not runner.worker.readiness.busy
+        if queue.hold:
+            return queue.hold == INTERRUPTED or not runner.worker.readiness.busy
+        return not runner.worker.is_turn_under_way()
 
     async def _wait_until_prompt_sent_or_blocked(self, key: str, runner: _QueueRunner, prompt_id: str) -> None:
         """Wake the worker, and wait up to `REPLY_SECS` until the queue is empty or the prompt is held up."""

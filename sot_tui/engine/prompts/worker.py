@@ -84,6 +84,8 @@ class PromptQueueWorker:
         self._turn_end_deadline = 0.0
         self._settled_at = 0.0
         """Until this monotonic time, the agent may still show how the turn before the last delivery ended."""
+        self._stop_before_delivery = ""
+        """The id of that turn, if it was cut short."""
         self._was_working = self._is_working = False
         """Whether a turn was seen to run at the step before the last, and at the last."""
         self._left_in_box = ""
@@ -124,7 +126,8 @@ class PromptQueueWorker:
         lapsed = [queued for queued in queue.prompts if await self._let_lapse(agent, queued)]
 
         def follow_agent(queue: StoredPromptQueue) -> StoredPromptQueue:
-            current = tuple(queued for queued in queue.prompts if queued not in lapsed)
+            now = self._clock.now()
+            current = tuple(_follow_reset(agent, queued, now) for queued in queue.prompts if queued not in lapsed)
             queue = self._pause_queue_if_turn_cut_short(queue._replace(prompts=current), prompt_route.route_id)
             return self._hold_queue_if_overtaken(queue)
 
@@ -142,6 +145,11 @@ class PromptQueueWorker:
         if prompt.id != prompt_id or self.readiness.busy or _is_held_by_pause(queue, prompt):
             return True
         return bool(agent and _explain_delay(agent, prompt, self._clock.now()))
+
+    def is_turn_under_way(self) -> bool:
+        """Return whether the agent works, or has just got a prompt and shows no new stop, as of the last step."""
+        is_settling = self._clock.monotonic() < self._settled_at
+        return self.readiness.busy or (is_settling and self.readiness.turn in {"", self._stop_before_delivery})
 
     async def _let_lapse(self, agent: AgentView, prompt: StoredPrompt) -> bool:
         """Return whether a prompt is to be dropped, as a "continue" for an agent that has gone on without it."""
@@ -351,6 +359,7 @@ class PromptQueueWorker:
             self._resumed_through = None
             self._not_before = self._clock.monotonic() + SETTLE_SECS.get(prompt.attempt.partition(":")[0], 0.0)
             self._settled_at = self._not_before
+            self._stop_before_delivery = self.readiness.turn
             self._turn_end_deadline = 0.0
         # An engine that stops now must still record the result, or the next one would have to find it out.
         await asyncio.shield(
@@ -376,6 +385,18 @@ def _is_held_by_pause(queue: StoredPromptQueue, prompt: StoredPrompt) -> bool:
 def _is_due(queue: StoredPromptQueue, prompt: StoredPrompt) -> bool:
     """Return whether a prompt waits neither for a start condition nor for its queue to be resumed."""
     return not prompt.when.kind and not _is_held_by_pause(queue, prompt)
+
+
+def _follow_reset(agent: AgentView, prompt: StoredPrompt, now: float) -> StoredPrompt:
+    """Postpone a "continue" if the agent's limit turns out to reset later. Return any other prompt as it is.
+
+    It may have been queued before the agent's log gave the exact time. After a reboot, only the stored time is known.
+    """
+    status = agent.status(now)
+    if prompt.continuation is None or status.reported is not State.LIMITED:
+        return prompt
+    due_at = max(prompt.continuation.at, status.until + RESET_MARGIN_SECS)
+    return prompt._replace(continuation=prompt.continuation._replace(at=due_at))
 
 
 def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:

@@ -244,6 +244,18 @@ async def test_obstacle_that_the_agent_caused_is_cleared_and_its_text_is_kept(en
     assert (bool(escapes), [draft.text for draft in engine.drafts]) == (is_limited, ["interrupted"] * (not is_limited))
 
 
+@pytest.mark.parametrize(("turn", "order"), [("old", ["first", "second"]), ("new", ["second", "first"])])
+async def test_prompt_goes_ahead_after_a_new_failure_but_not_one_that_still_shows_after_a_delivery(engine, turn, order):
+    engine.route.route_id = keyboard.BY_KEYS
+    engine.route.report(stop=route.ERROR, turn="old")
+    await engine.enqueue("try again", "first")
+    await sleep(0.3)
+    assert engine.route.sent == ["try again"]
+    engine.route.report(stop=route.ERROR, turn=turn)
+    await engine.prompts.accept(SendPrompt(API, "second"))
+    assert engine.queued == order
+
+
 # -- stopping a turn ---------------------------------------------------------------------------------------------------
 
 

@@ -69,6 +69,18 @@ async def test_prompt_for_an_agent_stopped_by_a_limit_is_sent_only_once_due(engi
     assert bool(engine.route.sent) == is_sent
 
 
+async def test_continue_waits_for_the_exact_reset_also_once_a_resumed_agent_shows_no_limit(engine):
+    engine.show_limit(55)
+    await engine.enqueue(make_prompt(continuation=Continuation(engine.clock.now())))
+    await sleep(1)
+    engine.show(session=SESSION)
+    await sleep(5)
+    assert not engine.route.sent
+    engine.clock.advance(60)
+    await sleep(5)
+    assert engine.route.sent
+
+
 @pytest.mark.parametrize(
     ("prompt", "queue", "expected"),
     [
