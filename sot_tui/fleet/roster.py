@@ -118,7 +118,9 @@ class Roster:
     def _has_terminal(self, task: PlannedTask) -> bool:
         """Return whether a task that is being started already has its terminal, whose line then replaces the task's."""
         rows = self._fleet.rows.values() if task.note == STARTING_NOTE else ()
-        return any(row.root == task.folder and row.task_first_line and row.phase in ACTIVE_PHASES for row in rows)
+        in_folder = (row for row in rows if row.root == task.folder and row.task_first_line)
+        # A stopped terminal in its worktree is from a failed attempt. In the project's folder, it is an earlier task's.
+        return any(task.has_worktree or row.phase in ACTIVE_PHASES for row in in_folder)
 
     @property
     def listed(self) -> list[AgentView]:

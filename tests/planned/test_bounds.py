@@ -57,3 +57,11 @@ def test_starting_task_has_one_line():
     row = RowSnapshot("ws-a", "a", "a", "/wt", "claude", "starting", task_first_line="a")
     assert [line.row for line in get_roster(fleet._replace(rows={row.id: row})).listed] == [row]
     assert [line.id for line in get_roster(fleet._replace(rows={})).listed] == [task.id]
+
+
+@pytest.mark.parametrize(("folder", "listed"), [("/wt", ["row:ws-a"]), ("/shop", ["row:ws-a", "task:1"])])
+def test_stopped_terminal_stands_for_a_starting_task_only_in_its_own_worktree(folder, listed):
+    task = PlannedTask("task:1", "a", "/shop", "/shop", folder, "a", "claude", note=STARTING_NOTE)
+    row = RowSnapshot("ws-a", "a", "a", folder, "claude", "stopped", task_first_line="a")
+    fleet = Fleet("/comm", "box", planned_tasks={task.id: task}, rows={row.id: row})
+    assert [line.id for line in get_roster(fleet).listed] == listed
