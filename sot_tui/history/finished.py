@@ -70,7 +70,7 @@ def list_finished_turns(
     files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_conversation_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
     turns = {key: turn for file in files for key, turn in _read_finished_turns(archive, file) if turn.ended >= since}
-    get_branch = cache(partial(merge_status.BranchMergeHistory, since=since))
+    get_branch = cache(partial(merge_status.BranchMergeHistory, archive.home, since=since))
     keyed_turns = []
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:

@@ -9,6 +9,7 @@ import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.history.merge_status import MERGED, NOT_MERGED, BranchMergeHistory
 from sot_tui.work import changes, new_worktree
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from sot_tui.work.merges import landing, passed_trees, planning
@@ -352,3 +353,18 @@ def test_check_in_a_sparse_clone_has_the_folders_of_both_the_user_and_the_agent(
     project.git("sparse-checkout", "add", "lib", at=project.agent("a"))
     land(project, "a", "--squash")
     assert (runs(), (project.work / "lib").exists()) == ([["a", "app", "lib", "one"]], False)
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_finished_work_of_every_task_of_a_landing_counts_as_merged_until_it_is_undone(project, method):
+    trees = {name: project.agent(name, {name: "x"}) for name in "ab"}
+
+    def read_status(name):
+        history = BranchMergeHistory(get_current_comm_home(), str(trees[name]), f"wt/{name}", 1e9)
+        return history.get_turn_files_and_merge_status((name,), 0, 0)[1]
+
+    land(project, "ab", method)
+    assert not trees["a"].exists()
+    assert [read_status(name) for name in trees] == [MERGED, MERGED]
+    project.run("merge", "--undo", "--yes")
+    assert [read_status(name) for name in trees] == [NOT_MERGED, NOT_MERGED]
