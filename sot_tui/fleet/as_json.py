@@ -122,7 +122,7 @@ def serialize_agent(fleet: Fleet, agent: AgentView, now: float, marks: UserMarks
         ],
         "row": agent.workspace_id or (row.id if row else None),
         "run": _serialize_terminal_process(row),
-        "session": _serialize_session(session) if session else None,
+        "session": _serialize_session(session, is_resting=agent.is_resting) if session else None,
         "usage": usage.serialize_usage(session.usage, now) if session else None,
         **_serialize_phase(fleet, agent, task),
         "check": check_as_json(get_check_to_show(agent, now), task),
@@ -165,7 +165,7 @@ def _serialize_terminal_process(row: RowSnapshot | None) -> dict[str, Any] | Non
     }
 
 
-def _serialize_session(session: Session) -> dict[str, Any]:
+def _serialize_session(session: Session, *, is_resting: bool = False) -> dict[str, Any]:
     return {
         "agent": session.agent,
         "session_id": session.id,
@@ -174,7 +174,7 @@ def _serialize_session(session: Session) -> dict[str, Any]:
         "pid": session.pid or None,
         "terminal": session.terminal or None,
         "tmux_pane": session.pane or None,
-        "where": explanation.describe_where_session_runs(session),
+        "where": explanation.describe_where_session_runs(session, is_resting=is_resting),
         "activity": session.activity or None,
         "answer": session.answer or None,
         "attach": session.attach or None,

@@ -142,9 +142,11 @@ def has_session_ended(agent: AgentView, now: float) -> bool:
     return agent.status(now).reported is State.ENDED
 
 
-def describe_where_session_runs(session: Session) -> str:
+def describe_where_session_runs(session: Session, *, is_resting: bool = False) -> str:
     """Describe where a session runs, so that the user can find its terminal."""
     name = catalog.BUILT_IN[session.agent].name if session.agent in catalog.BUILT_IN else session.agent
+    if is_resting:
+        return f"{name}, stopped until its next prompt"
     if session.elsewhere:
         return f"{name}, in a container or on another machine"
     if session.attach:

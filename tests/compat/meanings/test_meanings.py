@@ -24,7 +24,14 @@ from tests.support.suites import ROOT
 
 RECORDING = Path(__file__).with_name("last_release.json")  # of 2d6cb4a
 RECORDED_IN = "/tmp/night"
-CORRECTIONS: list[Correction] = []
+CORRECTIONS = [
+    Correction(
+        "*.session.where",
+        "Claude Code, on its shared server; which terminal shows it is not known",
+        "Claude Code, stopped until its next prompt",
+        "the agent of a finished task runs nowhere",
+    ),
+]
 
 
 def record_night(commands, folder):
