@@ -45,6 +45,7 @@ class FlakyLink:
         self._server = server
         self._screen = screen
         self._random = random.Random(seed)
+        self._command = ""
         self.fates = []
 
     def cut_and_mend(self):
@@ -52,8 +53,12 @@ class FlakyLink:
         self._cut()
         self._notice_and_mend()
 
-    def send_despite_cuts(self, prepare, key, retry=None):
-        """Prepare a step and press its last key while the link is cut, until the user is not told that it was lost."""
+    def send_despite_cuts(self, command, prepare, key, retry=None):
+        """Prepare a step and press its last key while the link is cut, until the user is not told that it was lost.
+
+        `command` is the step's name in the event log. The same cut can hit others, such as a form's own requests.
+        """
+        self._command = command
         for attempt in range(3):
             (retry if attempt and retry else prepare)()
             logged = len(self._read_log())
@@ -101,7 +106,8 @@ class FlakyLink:
 
     def _read_log(self):
         log = self._laptop.path(self._laptop.folder / "state/sot/tui/events.log")
-        return "".join(line for line in log.read_text().splitlines(keepends=True) if " for atlas " in line)
+        lines = log.read_text().splitlines(keepends=True)
+        return "".join(line for line in lines if f" {self._command} for atlas " in line)
 
 
 def listen_inside(box, make_server):
@@ -210,7 +216,7 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):
             screen.wait_for_text("enter send")
             screen.wait_for_text(text)
 
-        link.send_despite_cuts(write, "Enter", open_draft)
+        link.send_despite_cuts("send_prompt", write, "Enter", open_draft)
         screen.wait_for_text_gone("1 not sent")
         screen.wait_for_text_gone("enter send")
 
@@ -222,11 +228,11 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):
     screen.press("sot-tui machine add atlas", "Enter")
     screen.wait_for_text("Added atlas")
     user.open_dashboard()
-    link.send_despite_cuts(fill_in_start_form, "C-s", retry=open_start_form)
+    link.send_despite_cuts("create_row", fill_in_start_form, "C-s", retry=open_start_form)
     screen.wait_for_text_gone("^s start")
     screen.wait_for_text("1 asks")
     screen.press("Space")
-    link.send_despite_cuts(read_request, "1")
+    link.send_despite_cuts("answer_need", read_request, "1")
     screen.wait_for_text("Finished")
     user.expect_prompts()
 
@@ -242,16 +248,16 @@ def test_first_day_with_the_agent_on_a_server_behind_a_flaky_link(world):
     api.replies_allowed.set()
     link.cut_and_mend()
     user.expect_prompts()
-    screen.wait_for_text("1 finished")
+    screen.wait_for_text("1 to review")
     screen.press("Space")
     screen.wait_for_text("Finished")
 
     screen.press("f")
-    screen.wait_for_text_gone(REPLY)
-    screen.wait_for_text("made")
+    screen.wait_for_text("+ made")
     screen.press("Escape")
+    screen.wait_for_text_gone("+ made")
     screen.wait_for_text(REPLY)
-    link.send_despite_cuts(choose_merge, "C-s", retry=lambda: screen.wait_for_text("Yes, merge (y)"))
+    link.send_despite_cuts("queue_merges", choose_merge, "C-s", retry=lambda: screen.wait_for_text("Yes, merge (y)"))
     # git writes the files before it moves the branch.
     screen.until(lambda: git(server, "log", "--format=%s", "--", "one"), "the work is merged")
     assert (server.project / "one").read_text() == "made\n", "the command was allowed once"

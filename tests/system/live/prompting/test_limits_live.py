@@ -102,7 +102,7 @@ def test_claude_continues_its_conversation_after_a_move_to_another_account(machi
 
 
 def test_twenty_agents_at_the_limit_give_one_need_and_one_push_and_all_continue(machine, subscribe, topic):
-    api = subscribe("claude")
+    api = subscribe("claude", autoContinueAtUsageLimit=False)
     rows = []
     known = json.loads((machine.home / ".claude.json").read_text())
     known["projects"] = {f"{machine.folder}/p{number}": {"hasTrustDialogAccepted": True} for number in range(20)}
