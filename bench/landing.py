@@ -2,7 +2,7 @@
 
 Each branch adds a file and an entry at the top of the changelog. The check takes 30 seconds. The count of checks is the
 worst over three positions of one branch that fails it. The last row counts every run of the check from planning twenty
-tasks to landing them in two halves.
+tasks to landing them in two halves. The least is one for the plan's base, one for each task and one for each half.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def figures(folder: Path) -> Iterator[Figure]:
     after_chance = cache(project.count_checks_after_chance)
     yield Figure(f"{name}, one chance failure", after_chance, None, 1, "<= 2 checks", rounds=1)
     night = cache(partial(_count_checks_of_night, folder / "night"))
-    yield Figure(f"{_BRANCHES} tasks, landed in two halves", night, None, 1, "<= 22 checks", rounds=1)
+    yield Figure(f"{_BRANCHES} tasks, landed in two halves", night, None, 1, "<= 23 checks", rounds=1)
 
 
 def _count_checks_of_night(folder: Path) -> float:
