@@ -1,7 +1,8 @@
 """A frozen dataclass decorator that adds little import time.
 
-Python compiles six methods for each frozen dataclass at import, and about sixty commands are defined before the first
-frame is drawn. This decorator compiles nothing: all classes share the same methods.
+Python compiles six methods for each frozen dataclass at import, and the commands and their results are defined before
+the first frame is drawn. With `dataclass`, importing the dashboard takes about 1.3 times as long. This decorator
+compiles nothing: all classes share the same methods.
 """
 
 from __future__ import annotations
