@@ -43,7 +43,9 @@ def find_unreported_usage_limits(
         split_keys = (key.rpartition(":") for key in reported_keys)
         ends = (end for name, _, end in split_keys if name == prefix and end.isdecimal())
         is_due = not plan.host and SETTLE_SECS <= now - since < _LIMIT_SECS
-        if is_due and all(float(end) < since for end in ends):
+        # An agent can report its old limit again while it is continued, but no limit begins after its own reset.
+        began = min(since, verdict.until or since)
+        if is_due and all(float(end) < began for end in ends):
             end = max(verdict.until or since + _LIMIT_SECS, since + 60)
             names = labels.display_name(fleet, agent)
             if len(stopped) > 1:

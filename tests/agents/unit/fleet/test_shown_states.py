@@ -182,3 +182,13 @@ def test_json_gives_no_address_or_review_to_an_agent_that_has_none():
     shown = shown._replace(reviews={far.work_folder: AgentReview("1", "done")})
     assert as_json.serialize_agent(shown, far, NOW)["review"] is None
     assert [need["handle"] for need in as_json.serialize_fleet(shown, NOW)["needs_you"]] == [None]
+
+
+def test_limit_that_an_agent_reports_again_after_its_reset_is_not_announced_twice():
+    def list_notices(since, reported):
+        limited = session("error", LIMIT, usage=SessionUsage(refused_until=NOW - 100))
+        limited = limited._replace(report=limited.report._replace(since=since))
+        return list(find_unreported_usage_limits(make_fleet(sessions={OUTSIDE: limited}), NOW, reported))
+
+    (notice,) = list_notices(NOW - 1000, ())
+    assert list_notices(NOW - 50, [notice.key]) == []
