@@ -36,7 +36,9 @@ def test_new_dashboard_shows_types_into_and_ends_a_terminal_that_the_release_sta
     dashboard.wait_for_text(shell)
     dashboard.type("\recho again-pid$$.\r")
     dashboard.wait_for_text(f"again-{shell}")
-    row.type("printf '\\033]7501;state=blocked\\007'; exec cat\r")
+    row.type("exec cat\r")  # a report from the shell itself would race with this change of program
+    row.wait_for_state("shell", "running cat")
+    row.type("\x1b]7501;state=blocked\x07\r")
     row.wait_for_state("blocked")
     assert machine.run_engine_command("end_row", row=row.id, remove=True)["good"]
 
