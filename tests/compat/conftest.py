@@ -3,6 +3,7 @@ from tests.compat.release import released
 from tests.compat.release_049137a import morning
 from tests.compat.release_2d6cb4a import decided
 from tests.compat.release_59f187a import stored
+from tests.compat.release_473d09c import tried
 from tests.compat.release_b0aee30 import night
 from tests.compat.release_b35f239 import old_commands, shop
 from tests.support.machine import machine
@@ -19,4 +20,5 @@ __all__ = [
     "released",
     "shop",
     "stored",
+    "tried",
 ]

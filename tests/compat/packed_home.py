@@ -23,7 +23,7 @@ from tests.support.polling import until
 _SEAL = re.compile(r"(?s)(.*)(<!-- written by sot-tui hooks install; sha256 )\w+( -->)(.*)")
 # These match the days on which the homes were written. A home from a later day needs wider patterns.
 _RECORDED_EPOCH = re.compile(r"\b1798\d{6}\b")
-_RECORDED_DATE = re.compile(r"2026-12-[23]\dT\d\d:\d\d:\d\d")
+_RECORDED_DATE = re.compile(r"(?:2026-12-[23]|2027-01-0)\dT\d\d:\d\d:\d\d")
 
 
 def _shift_times(text, secs):

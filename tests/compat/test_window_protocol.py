@@ -103,7 +103,9 @@ def test_protocol_differs_from_each_release_only_by_additions(release):
 
 
 def test_every_listed_release_is_recorded():
-    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a"} <= {path.stem for path in RELEASES}
+    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c"} <= {
+        path.stem for path in RELEASES
+    }
 
 
 def sample(members="ON OFF", **defaults):

@@ -22,16 +22,9 @@ import pytest
 from tests.compat.meanings.comparison import Correction, find_problems, read_record
 from tests.support.suites import ROOT
 
-RECORDING = Path(__file__).with_name("last_release.json")  # of 2d6cb4a
+RECORDING = Path(__file__).with_name("last_release.json")  # of 473d09c
 RECORDED_IN = "/tmp/night"
-CORRECTIONS = [
-    Correction(
-        "*.session.where",
-        "Claude Code, on its shared server; which terminal shows it is not known",
-        "Claude Code, stopped until its next prompt",
-        "the agent of a finished task runs nowhere",
-    ),
-]
+CORRECTIONS = []
 
 
 def record_night(commands, folder):

@@ -1,4 +1,4 @@
-"""An upgrade from 2d6cb4a, with decided tasks, an open pull request and a running check."""
+"""An upgrade from 2d6cb4a or a later release, with decided tasks, an open pull request and a running check."""
 
 import pytest
 
@@ -25,9 +25,10 @@ def add_tasks_in_the_other_phases(machine):
     machine.run("merge", "@shop/merged", "--commit", "--keep", "--yes")
 
 
-def test_upgrade_keeps_each_phase_and_finishes_the_running_check(decided, tmp_path):
+@pytest.mark.parametrize("release", ["2d6cb4a", "473d09c"])
+def test_upgrade_keeps_each_phase_and_finishes_the_running_check(decided, tmp_path, release):
     new_commands = decided.commands
-    decided.commands = install("2d6cb4a", tmp_path)
+    decided.commands = install(release, tmp_path)
     decided.start()
     wait_for_phases(decided, **PHASES)
 
