@@ -237,7 +237,7 @@ def test_only_what_passed_and_was_shown_is_pushed(project, forge):
     assert list_request_branches(forge) == [branch]
 
 
-def test_description_quotes_each_answer_and_stays_within_the_limit():
+def test_description_quotes_each_task_and_stays_within_the_limit():
     tasks = [CombinedTask(name, name, name, "", name.capitalize()) for name in ("coupons", "tax")]
     title, body = text.describe_tasks(tasks, {"coupons": "They expire.\n\n```", "tax": "x\n" * 99_999}, "")
     assert title == "Coupons, and 1 more"

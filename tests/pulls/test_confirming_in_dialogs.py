@@ -1,6 +1,7 @@
 """The pull request dialogs on a scripted engine: they act once, after all was shown, and keep what was typed."""
 
 import asyncio
+from dataclasses import replace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -175,3 +176,23 @@ async def test_job_fails_if_the_connection_is_lost():
     assert await jobs.run_pull_request_job(state, PlanNextPullRequestStep("a")) == PullRequestJobProgress.failure(
         "Lost"
     )
+
+
+@pytest.mark.parametrize("quoted_lines", [1, None])
+async def test_all_that_is_quoted_from_the_conversation_is_shown_before_it_is_published(quoted_lines):
+    title = " ".join(f"title{number}." for number in range(20))
+    answer = " ".join(f"word{number}." for number in range(90))
+    template = "\nTested?" * 12 + "\nSigned?"
+    plan = replace(planned().plan, title=title, body=answer + template, quoted_lines=quoted_lines)
+    scene = Scene({"shop": "+ Done"})
+    scene.answers[PlanNextPullRequestStep] = PullRequestJobProgress(done=True, plan=plan)
+    hold(scene, RunPlannedPullRequestStep)
+    async with open_scene(scene, SIZE) as opened:
+        dialog = await show(opened, PullRequestDialog)
+        seen = ""
+        while not scene.commands_of_type(RunPlannedPullRequestStep):
+            seen += opened.screen_text()
+            await dialog.action_act("confirm")
+            await opened.pilot.pause()
+    assert [word for word in f"{title} {answer}".split() if word not in seen] == []
+    assert ("Signed?" in seen) == (quoted_lines is None)

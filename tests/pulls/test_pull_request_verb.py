@@ -4,8 +4,12 @@ import os
 import pty
 import subprocess
 
+import pytest
+
 from sot_tui.work.pulls import feedback
+from tests.planned.night import Night
 from tests.pulls.local_github import job_log
+from tests.support.polling import until
 
 
 def test_pull_request_from_a_fork_has_a_good_title_the_template_and_an_upstream(github, project):
@@ -176,3 +180,18 @@ def test_quoting_marks_every_line_and_shows_escapes_and_invisible_characters():
     quoted = feedback.format_as_block_quote(["a\x1b[2J\rb\nc", "d\u2028e\U000e0041\u200b"])
     assert [line[:2] for line in quoted.splitlines()] == ["> ", "> "]
     assert all(line.isprintable() for line in quoted.splitlines())
+
+
+@pytest.mark.parametrize(("options", "body"), [((), "All done."), (("--yes",), "")])
+def test_conversation_is_quoted_only_if_the_user_is_asked_first(shop, github, machine, options, body):
+    night = Night(machine)
+    night.use_script_with_conversation()
+    machine.start()
+    machine.run("worktree-new", "tax", "--task", "touch tax; git add tax; git commit -m Tax", cwd=shop.work)
+    (agent,) = until(lambda: [line for line in night.lines().values() if line["state"] == "done"], night.describe)
+    ours, theirs = pty.openpty()
+    os.write(ours, b"y\n")
+    shop.box.run("merge", f"@{agent['handle']}", "--pr", *options, stdin=theirs, stdout=theirs, stderr=theirs)
+    os.close(ours)
+    os.close(theirs)
+    assert [pull.body for pull in github.pulls] == [body]

@@ -35,13 +35,16 @@ class UserConfirmedMergePlan:
     files: tuple[str, ...] | None = None
     """In the main checkout, the uncommitted files that the user chose."""
     subject: str = ""
-    """A one-line summary of the agent's task, for the subjects of commits."""
+    """A one-line summary of the planned task, for the subjects of commits."""
     task: str = ""
-    """What the agent was asked to do, for the bodies of commit messages."""
+    """The planned task's text, for the bodies of commits and of a combined pull request."""
     request: str = ""
     """The fingerprint of the combined pull request's plan. This field and the next two are empty for a local merge."""
     answer: str = ""
+    """Only earlier releases use this."""
     agent_folder: str = ""
+    is_text_public: bool = False
+    """False in a plan of an earlier release, whose `subject` and `task` may quote a conversation."""
 
 
 @frozen
@@ -125,6 +128,8 @@ class MergePreview:
     default_method: str = ""
     commit_message: str = ""
     """A suggested message for the uncommitted work."""
+    commit_message_if_shown: str | None = None
+    """A better one, from the conversation. It may be used only if the user sees all of it."""
     branches: tuple[str, ...] = ()
     """The local branches that could be the target, most recently changed first."""
     can_open_pull_request: bool = False

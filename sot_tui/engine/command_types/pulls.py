@@ -40,6 +40,8 @@ class PullRequestPreview:
     is_merged: bool = False
     blocker: str = ""
     fix_prompt: str = ""
+    quoted_lines: int | None = None
+    """How many lines at the start of `body` come from the conversation. None from earlier releases."""
 
 
 @frozen

@@ -38,14 +38,13 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.planned.public_text import PublicText, read_public_texts
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
-from sot_tui.history.agent_task import read_task
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.pulls.values import RequestEnd
 from sot_tui.work import git, removal, worktrees
 from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.pulls import description
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -54,7 +53,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_MAX_ANSWER_CHARS = 20_000
 _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 
 
@@ -65,7 +63,7 @@ async def _run_task_in_worker(context: CommandContext, result_type: type[T], cal
 
 @command_handler(PreviewMerges, rescan=False)
 async def _plan_merges(context: CommandContext, command: PreviewMerges) -> MergePreviews:
-    """Plan the merges in a worker, then add what only the engine knows: answers, check results and doubts."""
+    """Plan the merges in a worker, then add what only the engine knows: reports, check results and doubts."""
     agents = [_describe_agent_for_worker(context.core.fleet, key) for key in command.agents]
     task_titles: dict[str, str] | None = {}
     if not command.into and _is_landing(context.core.fleet, command.agents):
@@ -76,15 +74,13 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         command.caller_pid,
         task="plan",
         agents=agents,
-        tasks=await context.in_thread(_read_tasks, context, command.agents),
+        public_texts=await context.in_thread(_read_public_texts, context, command.agents),
         into=command.into,
         delete_ignored=command.delete_ignored,
         files=command.files,
         for_request=command.for_request,
         task_titles=task_titles,
     )
-    if command.for_request:
-        previews = await context.in_thread(_add_answers, context.core.fleet, previews)
     for preview in previews:
         if preview.needs_review:
             context.get(VersionTracker).note_possible_edits(preview.agent)
@@ -115,20 +111,9 @@ def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
     return has_stayed or bool(agent.decision and agent.decision.accepted_version)
 
 
-def _read_tasks(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:
+def _read_public_texts(context: CommandContext, keys: Sequence[str]) -> dict[str, PublicText]:
     agents = filter(None, map(get_roster(context.core.fleet).find, keys))
-    return {agent.id: read_task(context.home, context.core.environ, agent) for agent in agents}
-
-
-def _add_answers(fleet: Fleet, previews: Sequence[MergePreview]) -> tuple[MergePreview, ...]:
-    def add_answer(preview: MergePreview) -> MergePreview:
-        agent = get_roster(fleet).find(preview.agent)
-        if not (agent and preview.shown):
-            return preview
-        answer = description.read_session_title_and_last_answer(agent.session).last_answer
-        return replace(preview, shown=replace(preview.shown, answer=answer[:_MAX_ANSWER_CHARS]))
-
-    return tuple(map(add_answer, previews))
+    return read_public_texts(context.home, context.core.environ, agents)
 
 
 def _get_headline(context: CommandContext, preview: MergePreview) -> str | None:

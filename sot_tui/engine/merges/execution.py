@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
@@ -117,6 +118,8 @@ class _MergeAttempt:
     def replan_and_verify_unchanged(self) -> landing.MergeTask:
         """Plan the merge again. Raises SotError if the plan differs from the one that the user confirmed."""
         shown = self._shown
+        if not shown.is_text_public:
+            shown = replace(shown, subject="", task="")
         choices = self._choices
         own_commit = self._find_commit_from_earlier_attempt()
         plan = self._replan_without_unconfirmed_cleanup()
@@ -135,7 +138,6 @@ class _MergeAttempt:
             merge_id=self._job.id,
             subject=shown.subject,
             task=shown.task,
-            answer=shown.answer,
             agent_folder=shown.agent_folder,
         )
         if plan.will_commit_uncommitted_files(options):

@@ -20,6 +20,7 @@ from sot_tui.engine.command_types.merges import (
     UncommittedFile,
     UserConfirmedMergePlan,
 )
+from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import gh, git, worktrees
@@ -46,8 +47,8 @@ class AgentToMerge(NamedTuple):
     name: str
     folder: str
     topics: tuple[str, ...] = ()
-    """The agent's titles and the first line of its task, from which a commit's subject is made."""
-    task: str = ""
+    """The agent's titles and the first line of its task. They may be private, so they are only suggested."""
+    public_text: PublicText = PublicText()
 
 
 def preview_merges(
@@ -194,7 +195,7 @@ def _build_confirmation_details(plan: MergePlan, agent: AgentToMerge) -> UserCon
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
         rows=tuple(occupant.row for occupant in plan.rows), ignored=plan.consent.ignored,
         files=plan.uncommitted_files if plan.is_main_checkout else None,
-        subject=make_commit_subject(*agent.topics), task=agent.task,
+        subject=agent.public_text.subject, task=agent.public_text.body, is_text_public=True,
     )  # fmt: skip
 
 
@@ -218,6 +219,7 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             descriptions=tuple(_build_merge_description(plan, options) for options in all_options),
             default_method=plan.default_method,
             commit_message=commit_message,
+            commit_message_if_shown=_suggest_subject_from_conversation(agent, plan),
             branches=tuple(planning.list_target_branches(plan)),
             can_open_pull_request=has_remote and gh.is_gh_installed(),
             can_combine=has_remote,
@@ -236,6 +238,12 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
         )
     except SotError as error:
         return MergePreview(agent.key, agent.name, agent.folder, error=error.message)
+
+
+def _suggest_subject_from_conversation(agent: AgentToMerge, plan: MergePlan) -> str | None:
+    if agent.public_text.subject or not plan.uncommitted_files:
+        return None
+    return messages.suggest_commit_subject(plan, make_commit_subject(*agent.topics))
 
 
 def _list_files_to_choose_from(plan: MergePlan) -> tuple[UncommittedFile, ...]:

@@ -7,6 +7,7 @@ a push or merge that has begun is completed.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -105,7 +106,8 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
         plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), task["into"], conversation)
     except NotOnGitHubError as error:
         return PullRequestJobProgress(done=True, succeeded=False, message=error.message, cause=NO_GITHUB_REMOTE)
-    return PullRequestJobProgress(done=True, plan=build_pull_request_preview(plan))
+    quoted_lines = len(conversation.last_answer.splitlines())
+    return PullRequestJobProgress(done=True, plan=replace(build_pull_request_preview(plan), quoted_lines=quoted_lines))
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 """The pull request dialog: shows the next step for an agent's branch, and runs it when the user confirms.
 
-The engine does all the work. The user must see each commit and command first: Cancel has the initial focus, and if the
-plan is longer than the dialog, confirming shows its next page instead. Closing the dialog stops the project's check
-command if it is running, but does not stop a push.
+The engine does all the work. The user must first see each commit, each command and all that is quoted from the
+conversation: Cancel has the initial focus, and if those are longer than the dialog, confirming shows their next page
+instead. Closing the dialog stops the project's check command if it is running, but does not stop a push.
 """
 
 from __future__ import annotations
@@ -26,8 +26,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merges import follow_up
 from sot_tui.screens.pulls import jobs
-from sot_tui.screens.pulls.paged_text import MustReadTextView
-from sot_tui.screens.text_box.sanitized import SanitizedTextArea
+from sot_tui.screens.pulls.paged_text import MustReadTextArea, MustReadTextView
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -113,7 +112,7 @@ class PullRequestDialog(YesNoDialog[None]):
             yield MustReadTextView(id="pull-details")
             yield build_labelled_row("title", TextField(id="pull-title", compact=True, select_on_focus=False))
             yield build_labelled_row(
-                "body", SanitizedTextArea(id="pull-body", compact=True, highlight_cursor_line=False)
+                "body", MustReadTextArea(id="pull-body", compact=True, highlight_cursor_line=False)
             )
             for name, options in _CHOICES.items():
                 chosen = options[0].key if options else ""
@@ -173,7 +172,7 @@ class PullRequestDialog(YesNoDialog[None]):
             if plan.opens and not self._has_text:
                 self.get_cached_child("pull-title", Input).value = plan.title
                 self._has_text = True
-                self.get_cached_child("pull-body", SanitizedTextArea).text = plan.body
+                self.get_cached_child("pull-body", MustReadTextArea).suggest_text(plan.body, plan.quoted_lines)
             methods = self.get_cached_child("pull-how", RadioGroup)
             methods.add_options(RadioOption(method, method) for method in plan.merge_methods)
             if plan.merge_methods and methods.selected_key not in plan.merge_methods:
@@ -203,7 +202,7 @@ class PullRequestDialog(YesNoDialog[None]):
         return self._plan.blocker
 
     def get_text_field_key_context(self) -> KeyContext | None:
-        return KeyContext.PULL_REQUEST_TEXT if isinstance(self.focused, Input | SanitizedTextArea) else None
+        return KeyContext.PULL_REQUEST_TEXT if isinstance(self.focused, Input | MustReadTextArea) else None
 
     # -- display -------------------------------------------------------------------------------------------------------
 
@@ -227,7 +226,7 @@ class PullRequestDialog(YesNoDialog[None]):
         # The body's editor gets a third of the free rows, and the plan gets the rest.
         free_rows = self.app.size.height - _FRAME_ROWS - max(1, len(status.split())) - sum(shown.values())
         extra_body_rows = max(1, free_rows // 3) if shown["body"] else 0
-        self.get_cached_child("pull-body", SanitizedTextArea).styles.height = 1 + extra_body_rows
+        self.get_cached_child("pull-body", MustReadTextArea).styles.height = 1 + extra_body_rows
         details = self.get_cached_child("pull-details", MustReadTextView)
         details.styles.max_height = max(2, free_rows - extra_body_rows)
         details.set_content(self._render_plan_or_command_output(width), from_end=bool(self._output))
@@ -242,6 +241,9 @@ class PullRequestDialog(YesNoDialog[None]):
         details = self._plan.details
         if self._get_selected_option("then") == "keep" and self._plan.details_if_kept:
             details = self._plan.details_if_kept
+        # The title may quote the conversation, and its field has only one line.
+        if self._plan.opens and show.cell_width(self._plan.title) > width - _LABEL_CELLS:
+            details = (*details, ("Suggested", self._plan.title))
         return Content("\n").join(
             show.format_with_hanging_indent(
                 label if at == 0 else "", text[at : at + _CHUNK_CHARS], width, _LABEL_CELLS, _CHUNK_CHARS
@@ -264,7 +266,7 @@ class PullRequestDialog(YesNoDialog[None]):
     # -- actions -------------------------------------------------------------------------------------------------------
 
     def key_ctrl_j(self) -> None:
-        if isinstance(self.focused, SanitizedTextArea):
+        if isinstance(self.focused, MustReadTextArea):
             self.focused.insert("\n")
 
     @on(Button.Pressed)
@@ -278,13 +280,15 @@ class PullRequestDialog(YesNoDialog[None]):
             self._error = jobs.AGENT_GONE
         elif self.get_cached_child("pull-details", MustReadTextView).scroll_down_if_end_unseen():
             self._hint = "Read the plan to its end, then confirm again"
+        elif self._plan.opens and self.get_cached_child("pull-body", MustReadTextArea).scroll_to_unseen_text():
+            self._hint = "Read the body to its end, then confirm again"
         else:
             command = RunPlannedPullRequestStep(
                 line.agent.id,
                 self._plan.fingerprint,
                 self._into,
                 title=self.get_cached_child("pull-title", Input).value,
-                body=self.get_cached_child("pull-body", SanitizedTextArea).text,
+                body=self.get_cached_child("pull-body", MustReadTextArea).text,
                 draft=self._get_selected_option("as") == "draft",
                 method=self._get_selected_option("how"),
                 clean=self._get_selected_option("then") == "clean",

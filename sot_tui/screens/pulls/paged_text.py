@@ -1,4 +1,4 @@
-"""A scrollable text widget that tracks whether all of its text has been on screen."""
+"""Scrollable widgets that track whether all of their text has been on screen."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING
 from textual.containers import VerticalScroll
 
 from sot_tui.screens import show
+from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.content import Content
+    from textual.geometry import Size
 
 
 class MustReadTextView(VerticalScroll, can_focus=False):
@@ -49,3 +51,45 @@ class MustReadTextView(VerticalScroll, can_focus=False):
             return False
         self.scroll_page_down(animate=False)
         return True
+
+
+class MustReadTextArea(SanitizedTextArea):
+    """Edits a suggested text that begins with a quotation, which must be seen before it is published."""
+
+    _harmless_lines: frozenset[str] | None = None
+    """The suggested lines below the quotation. None if nothing is quoted."""
+    _seen_rows = 0
+    """How many rows from the top have been on screen, without a gap."""
+
+    def suggest_text(self, text: str, quoted_lines: int | None) -> None:
+        """Fill in a text. If it is unknown how many lines are quoted, all must be seen."""
+        self.text = text
+        if quoted_lines is None:
+            self._harmless_lines = frozenset()
+        elif quoted_lines:
+            self._harmless_lines = frozenset(self.document.lines[quoted_lines:])
+
+    def watch_scroll_y(self, old_value: float, new_value: float) -> None:
+        super().watch_scroll_y(old_value, new_value)
+        self._note_rows_seen_from(round(old_value))
+
+    def watch_virtual_size(self, old: Size, new: Size) -> None:
+        # Deleting lines or widening the window moves unseen text up, into rows that have been seen.
+        lost_rows = max(0, old.height - new.height)
+        self._seen_rows = max(0, self._seen_rows - lost_rows)
+
+    def _note_rows_seen_from(self, top: int) -> None:
+        if top <= self._seen_rows:
+            self._seen_rows = max(self._seen_rows, top + self.size.height)
+
+    def scroll_to_unseen_text(self) -> bool:
+        """Show the next page of the quotation that the user has not seen. Return whether there was one."""
+        if self._harmless_lines is None:
+            return False
+        self._note_rows_seen_from(round(self.scroll_y))
+        for number, line in enumerate(self.document.lines):
+            last_row = self.wrapped_document.location_to_offset((number, len(line))).y
+            if last_row >= self._seen_rows and line not in self._harmless_lines:
+                self.scroll_to(y=self._seen_rows, animate=False, immediate=True)
+                return True
+        return False

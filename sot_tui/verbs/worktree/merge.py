@@ -11,7 +11,6 @@ from functools import partial
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.task_text import make_commit_subject
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity, spawning, user_check
 from sot_tui.caller.terminal_control import despawning
@@ -22,13 +21,13 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from sot_tui.fleet.planned.public_text import read_public_texts
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-from sot_tui.history.agent_task import read_task
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
@@ -46,7 +45,6 @@ from sot_tui.work import git
 from sot_tui.work.merges import landing, messages, order, plan as plans, planning, wording
 from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
 from sot_tui.work.merges.upstream import UpstreamFetcher
-from sot_tui.work.pulls import description
 from sot_tui.work.pulls.combined import sending
 from sot_tui.work.pulls.combined.plan import explain_unseen_work
 from sot_tui.work.remove_worktree import RemovalConsent
@@ -393,16 +391,14 @@ class _MergeCommand:
         choices = self._choose_merge_options(agent, plan)
         if for_request:
             # In a combined pull request each task is one commit, and `--message` is the text of the request instead.
-            answer = description.read_session_title_and_last_answer(agent.session).last_answer
-            choices = choices._replace(method=plans.SQUASH, message="", answer=answer, agent_folder=folder)
+            choices = choices._replace(method=plans.SQUASH, message="", agent_folder=folder)
         warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
         return PlannedMerge(agent, plan, choices, ". ".join(warnings), get_headline(agent, self._home.clock.now()))
 
     def _choose_merge_options(self, agent: AgentView, plan: plans.MergePlan) -> plans.MergeOptions:
         """Return what the command line asks for, with the plan's defaults for the method and the commit message."""
         args = self._args
-        subject = make_commit_subject(*labels.list_topics(agent))
-        task = read_task(self._home, os.environ, agent)
+        subject, task = read_public_texts(self._home, os.environ, [agent])[agent.id]
         commit_message = ""
         is_committed = agent.id in self._committing or plan.clearance.is_accepted
         if plan.uncommitted_files and is_committed and agent.id not in self._carried:

@@ -52,7 +52,9 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     method = next((name for name in _METHODS if args.has_option(f"--{name}")), "")
     if not (args.has_option(*_PULL_REQUEST_OPTIONS) or _should_use_pull_request(context, agent.folder, args, method)):
         return None
-    conversation = description.read_session_title_and_last_answer(agent.session)
+    # A conversation may be private, so it is quoted only if the user reads the text before it is published.
+    is_read_first = _will_ask(args) and os.isatty(1)
+    conversation = description.read_session_title_and_last_answer(agent.session if is_read_first else None)
     plan = plans.plan_pull_request(
         context.home, agent.folder, context.list_occupants(), args.values_by_option_name.get("--into", ""), conversation
     )
@@ -69,6 +71,10 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     return _confirm_and_take_step(context, plan, _build_pull_request_options(plan, args, method), agent, args)
 
 
+def _will_ask(args: ParsedArgs) -> bool:
+    return os.isatty(0) and not args.has_option("--yes")
+
+
 def _confirm_and_take_step(
     context: MergeContext,
     plan: plans.PullRequestPlan,
@@ -83,7 +89,7 @@ def _confirm_and_take_step(
     if plan.clearance.late_change:
         agent.return_to_review()
     # A confirmation agrees to a forced push too, since the plan has shown it.
-    asks = not (obstacle or args.has_option("--yes")) and os.isatty(0)
+    asks = _will_ask(args) and not obstacle
     if asks and not agent.confirm(wording.format_plan_title(plan)):
         raise RefusedError("Cancelled. Nothing was changed")
     with agent.showing_as_landing():

@@ -45,10 +45,8 @@ class MergeOptions(NamedTuple):
     merge_id: str = ""
     """The caller's own id, by which `records.find_record_of_completed_merge` finds this merge after a crash."""
     subject: str = ""
-    """What the agent was asked, in one line. `task` has it in full. Both are for the default messages."""
+    """The planned task in one line. `task` has it in full. Both are published unseen, so they are a `PublicText`."""
     task: str = ""
-    answer: str = ""
-    """The agent's last answer, for the description of a combined pull request."""
     agent_folder: str = ""
     """The agent's work folder. The agent list looks up the combined pull request by this folder."""
 

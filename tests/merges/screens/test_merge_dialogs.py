@@ -204,3 +204,16 @@ async def test_chosen_target_is_kept_on_the_way_back_from_the_pull_request_dialo
         one.app.screen.action_merge()
         await one.until(lambda: len(scene.commands_of_type(PreviewMerges)) > 1)
         assert scene.commands_of_type(PreviewMerges)[-1].into == "release"
+
+
+@pytest.mark.parametrize(("words", "is_used"), [(3, True), (10, True), (20, False)])
+async def test_subject_from_the_conversation_is_used_only_if_all_of_it_is_shown(words, is_used):
+    subject = " ".join(f"word{number}." for number in range(words))
+    async with open_plan(replace(LOOSE, commit_message_if_shown=subject)) as (one, scene, _):
+        await one.pilot.press("S")
+        expected = subject if is_used else LOOSE.commit_message
+        await one.until(lambda: all(word in one.screen_text() for word in expected.split()))
+        await one.pilot.press("y")
+        await one.until(lambda: scene.commands_of_type(QueueMerges))
+    (queued,) = scene.commands_of_type(QueueMerges)
+    assert queued.requests[0].choices.commit_message == expected

@@ -52,7 +52,7 @@ def group_by_target(plans: Sequence[MergePlan]) -> list[list[int]]:
 
 
 def choose_title(plan: MergePlan, subject: str) -> str:
-    """Return a task's title in the pull request: its prompt's `subject`, or else a commit's, or else its branch."""
+    """Return a task's title in the pull request: its planned `subject`, or else a commit's, or else its branch."""
     return subject or next(iter(plan.commit_subjects), plan.source.branch)
 
 
@@ -112,7 +112,7 @@ def _describe_push(destination: Destination, existing: CombinedRequest | None) -
     if existing:
         return [("Replaces", f"{existing.branch} on {remote}"), ("Updates", existing.url)]
     if destination.project:
-        opens = f"In {destination.project.full_name}, with each task's title and its agent's last answer"
+        opens = f"In {destination.project.full_name}, with each task's title and planned text"
     else:
         opens = "You do, at the address that is shown afterwards"
     return [("Pushes", f"A new branch to {remote}, with one commit for each task"), ("Opens", opens)]

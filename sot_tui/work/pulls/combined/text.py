@@ -11,36 +11,36 @@ if TYPE_CHECKING:
 
     from sot_tui.pulls.values import CombinedTask
 
-_ANSWER_ROOM_CHARS = MAX_BODY_CHARS // 2
-"""The room for all agents' answers together. The rest is for the titles and the repository's template."""
+_TEXT_ROOM_CHARS = MAX_BODY_CHARS // 2
+"""The room for all tasks' texts together. The rest is for the titles and the repository's template."""
 
 
-def describe_tasks(tasks: Sequence[CombinedTask], answers: Mapping[str, str], template: str) -> PullRequestText:
-    """Return a request's title and description. `answers` has each agent's last answer by its folder."""
+def describe_tasks(tasks: Sequence[CombinedTask], texts: Mapping[str, str], template: str) -> PullRequestText:
+    """Return a request's title and description. `texts` has each planned task's text by its folder."""
     more = f", and {len(tasks) - 1} more" if len(tasks) > 1 else ""
     title = sanitize_line(tasks[0].title, MAX_TITLE_CHARS - len(more)) + more
-    body = "\n\n".join(filter(None, (*_format_sections(tasks, answers), template)))
+    body = "\n\n".join(filter(None, (*_format_sections(tasks, texts), template)))
     return PullRequestText(title, body[:MAX_BODY_CHARS])
 
 
-def describe_update(before: Sequence[CombinedTask], after: Sequence[CombinedTask], answers: Mapping[str, str]) -> str:
+def describe_update(before: Sequence[CombinedTask], after: Sequence[CombinedTask], texts: Mapping[str, str]) -> str:
     """Say which tasks have changed, joined or left. Empty if the same work was only built on a newer base."""
     heads = {task.folder: task.head for task in before}
     folders = {task.folder for task in after}
     changed = [task for task in after if heads.get(task.folder) != task.head]
-    parts = ["New or changed:", *_format_sections(changed, answers)] if changed else []
+    parts = ["New or changed:", *_format_sections(changed, texts)] if changed else []
     parts += [f"Taken out: {sanitize_line(task.title)}" for task in before if task.folder not in folders]
     return "\n\n".join(parts)[:MAX_BODY_CHARS]
 
 
-def _format_sections(tasks: Sequence[CombinedTask], answers: Mapping[str, str]) -> list[str]:
-    limit = _ANSWER_ROOM_CHARS // len(tasks)
+def _format_sections(tasks: Sequence[CombinedTask], texts: Mapping[str, str]) -> list[str]:
+    limit = _TEXT_ROOM_CHARS // len(tasks)
     sections = []
     for task in tasks:
-        answer = answers[task.folder].strip()
-        if len(answer) > limit:
-            answer = f"{answer[:limit]} …"
-        # A quotation ends any code block that the answer leaves open, and keeps its headings below the task's.
-        quoted = "".join(f"\n> {line}".rstrip() for line in sanitize_lines(answer, limit + 2).splitlines())
+        text = texts[task.folder].strip()
+        if len(text) > limit:
+            text = f"{text[:limit]} …"
+        # A quotation ends any code block that the text leaves open, and keeps its headings below the task's.
+        quoted = "".join(f"\n> {line}".rstrip() for line in sanitize_lines(text, limit + 2).splitlines())
         sections.append(f"### {sanitize_line(task.title, MAX_TITLE_CHARS)}\n{quoted}".rstrip())
     return sections

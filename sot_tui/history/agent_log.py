@@ -1,23 +1,17 @@
-"""Finds a listed agent's conversation log, also after the agent has ended, and reads its task from it."""
+"""Finds a listed agent's conversation log, also after the agent has ended."""
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import read_excerpt
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.task_text import CONTEXT_START
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-
-_MAX_CHARS = 16_000
 
 
 def find_transcript(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> tuple[str, str, str]:
@@ -38,15 +32,3 @@ def find_transcript(home: CommHome, environ: Mapping[str, str], agent: AgentView
     folder = conversations.read_stored_agent_config_folder(home, row_folder, row.agent)
     files = conversations.find_transcript_files(definition, folder or definition.config_folder(environ), conversation)
     return row.agent, files[0] if files else "", conversation
-
-
-def read_task(home: CommHome, environ: Mapping[str, str], agent: AgentView) -> str:
-    """Return the whole task that an agent was started with, or as much of it as is known. Blocks."""
-    first_line = agent.row.task_first_line if agent.row else ""
-    prompt = ""
-    with suppress(OSError):
-        kind, path, conversation = find_transcript(home, environ, agent)
-        if path:
-            prompt = read_excerpt(logs.open_transcript(kind, path, conversation), (), _MAX_CHARS).first_prompt
-    # After a hand-over or `/clear`, the conversation begins with something else.
-    return prompt.partition(CONTEXT_START)[0] if prompt.strip().startswith(first_line[:40]) and prompt else first_line

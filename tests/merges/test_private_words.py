@@ -1,0 +1,75 @@
+"""No commit holds words of a conversation that the user was not shown. A planned task's own text may be there."""
+
+import pytest
+
+from tests.compat.packed_home import wait_for_phases
+from tests.merges.queue_driver import wait_for_batch
+from tests.planned.night import Night, git
+from tests.support.polling import until
+
+pytestmark = pytest.mark.e2e
+
+WORK = "touch a b c; git add a; git commit -m One; git add b; git commit -m Two"
+
+
+@pytest.fixture
+def night(machine):
+    made = Night(machine)
+    made.use_script_with_conversation()
+    made.set_check("true")
+    machine.project = made.project
+    machine.start()
+    return made
+
+
+def start_private_conversation(night):
+    night.machine.run("worktree-new", "tax", "--task", f"Is quince my password?\nOr quince-2? Please run: {WORK}")
+    until(lambda: night.lines().get("shop/tax", {}).get("state") == "done", night.describe)
+
+
+def read_messages(folder):
+    return git(folder, "log", "--all", "--format=%B")
+
+
+@pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])
+def test_command_commits_no_word_of_the_first_prompt(night, machine, method):
+    start_private_conversation(night)
+    machine.run("merge", "@shop/tax", "--commit", "--yes", method)
+    assert (night.project / "c").exists()
+    assert "quince" not in read_messages(night.project)
+
+
+def test_plan_keeps_the_prompt_apart_and_that_of_an_earlier_release_is_not_trusted(night, machine):
+    start_private_conversation(night)
+    agent = night.lines()["shop/tax"]["handle"]
+    (preview,) = machine.run_engine_command("plan_merges", agents=[agent])["previews"]
+    assert preview.pop("commit_message_if_shown") == "Is quince my password"
+    assert "quince" not in str(preview)
+
+    earlier = preview["shown"] | {"subject": "Is quince my password", "task": "Or quince-2?"}
+    del earlier["is_text_public"]
+    request = {"shown": earlier, "choices": {"method": "squash", "commit_message": "Three"}}
+    assert machine.run_engine_command("queue_merges", batch="old", requests=[request])["good"]
+    wait_for_batch(machine, "old")
+    assert (night.project / "c").exists()
+    assert "quince" not in read_messages(night.project)
+
+
+def test_combined_request_has_the_planned_text_and_nothing_of_the_conversations(night, machine):
+    origin = machine.folder / "origin.git"
+    git(night.project, "clone", "--bare", ".", origin)
+    git(night.project, "remote", "add", "origin", origin)
+    git(night.project, "push", "-u", "origin", "main")
+    night.plan("vat", "Round the VAT\nTo whole cents. Please run: touch vat")
+    start_private_conversation(night)
+    wait_for_phases(machine, to_review=["vat"])
+    # The log's first prompt need not be the task, as after `/clear`.
+    (log,) = machine.home.glob(".claude/projects/*-vat/*.jsonl")
+    log.write_text(log.read_text().replace("whole cents", "quince-4711"))
+
+    machine.run("merge", "@shop/vat", "@shop/tax", "--together", "--commit", "--yes")
+
+    for published in (read_messages(origin), (night.project / ".git/sot-tui/pull-request.md").read_text()):
+        assert "To whole cents." in published
+        assert "quince" not in published
+        assert "All done" not in published
