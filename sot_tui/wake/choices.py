@@ -13,7 +13,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.channels.effects import DENY, classify_dialog_option_effect
-from sot_tui.wake import dialog
+from sot_tui.wake import dialog, plain_menus
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
@@ -37,6 +37,8 @@ _MARK = re.compile(r"^( *)[❯›●] ")
 _PLAIN_MARK = re.compile(r"^> (?=[1-9]\. )")
 """The selected option on Codex's first screens."""
 _INDENTED_MARK = " +[›●]"
+_ESC_CONFIRMS = re.compile(r"\besc (?:to )?confirm")
+_CHANGES_NOTHING = re.compile(r"(?i)\b(?:existing|current|keep|skip|not now|no)\b")
 _MAX_OPTIONS = 9
 
 
@@ -76,6 +78,10 @@ class ParsedDialog(NamedTuple):
     @property
     def deny_option_index(self) -> int | None:
         """The 0-based index of the option that declines and does nothing else, or None if Esc must be used instead."""
+        if _ESC_CONFIRMS.search(dialog.join_last_paragraph(self.lines)):
+            # Esc would accept Codex's offer of a newer model. An offer ends with the option that declines it.
+            declining = (choice for choice, label in enumerate(self.labels) if _CHANGES_NOTHING.search(label))
+            return next(declining, len(self.labels) - 1)
         noes = (
             choice
             for choice, effect in enumerate(self.option_effects)
@@ -108,7 +114,9 @@ class ParsedDialog(NamedTuple):
 def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     """Parse the dialog on a screen. Returns None unless it is clear that there is one and how to answer it."""
     texts = read_screen_lines(screen)
-    frame = dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(screen)
+    frame = (
+        dialog.find_dialog_frame(texts, screen.columns) or _find_unframed_menu(screen) or plain_menus.find_menu(screen)
+    )
     if frame is None:
         return None
     # A dialog without a menu has no lines here. It names its keys, or has a row of buttons.
@@ -119,6 +127,8 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
         offer = _parse_options_from_key_hints(frame.lines) or _parse_dialog_buttons(screen, texts)
     if offer is None:
         return None
+    if frame.is_horizontal:
+        offer = offer._replace(method=OptionSelectionMethod.RIGHT)
     cut = frame.partial or any(map(_TRUNCATED.search, frame.lines))
     body = _dedent_and_collapse_blank_lines(frame.lines[: frame.options])
     kind = dialog.classify_dialog(frame)

@@ -82,6 +82,8 @@ class DialogLines(NamedTuple):
     """Whether one option is selected and there is at least one other."""
     partial: bool = False
     """Part of the dialog may be off screen, although it shows no truncation note."""
+    is_horizontal: bool = False
+    """On the screen, the options stand side by side."""
 
 
 _MARKED = re.compile(r" *❯ \S")
@@ -125,8 +127,10 @@ OPTION = re.compile(r" *(?:(?P<mark>[❯›●]) +)?(?P<number>[1-9])\. +(?P<lab
 
 _CODEX_MARKED = re.compile(r" *› [1-9]\. \S")
 """The selected option in a Codex dialog, such as `› 1. Yes, proceed`."""
-_CODEX_ENDS = re.compile(r"enter (?:to )?(?:confirm|submit|continue|select)")
+_CODEX_ENDS = re.compile(r"enter(?:/esc)? (?:to )?(?:confirm|submit|continue|select)")
 """The key hint that ends a Codex dialog, such as `Press enter to confirm`."""
+_OFFERS_TO_QUIT = re.compile(r"\benter\b.* · \S+ (?:to )?quit$")
+"""The key hints of a menu that Codex shows before its conversation, so that there is nothing to go back to."""
 _CODEX_BEGINS = re.compile(
     r" {0,2}(?:Would you like to |Do you want to |(?:Question|Field) \d+/|Folder access|Hooks need review"
     r"|Implement this plan)"
@@ -274,6 +278,8 @@ def classify_dialog(frame: DialogLines) -> DialogKind | None:
         return DialogKind.PERMISSION
     if texts and ("enter submit" in texts[-1] or "esc dismiss" in texts[-1]):
         return DialogKind.QUESTION
+    if _OFFERS_TO_QUIT.search(join_last_paragraph(frame.lines)):
+        return DialogKind.OTHER
     return DialogKind.OTHER if any(text.endswith("?") for text in above) else None
 
 
@@ -319,6 +325,8 @@ def _find_dialog_below_transcript(lines: Sequence[str]) -> DialogLines | None:
     below = max((row + 1 for row in range(marked) if lines[row].startswith(("•", "›"))), default=0)
     # Use the first possible heading, because a later one could be a line of the command to approve.
     top = next((row for row in range(below, marked) if _CODEX_BEGINS.match(lines[row])), None)
+    if top is None and _OFFERS_TO_QUIT.search(join_last_paragraph(lines)):
+        top = below
     if top is None and not is_codex_approval_dialog(lines):
         return None
     start = below if top is None else top
