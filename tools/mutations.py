@@ -189,7 +189,7 @@ MUTATIONS = (
             'return "".join(cell.data for cell in cells)'),
     _prompt("the cursor may be anywhere", "if not box.left - 1 <= screen.cursor_x <= box.left:", "if False:"),
     _prompt("a scrolled box counts as fully visible",
-            "if any(_MORE.search(lines[row]) for row in (box.first - 1, box.last + 1)):",
+            "if box.is_scrolled or box.has_more_below:",
             "if False:"),
     _prompt("a narrow terminal is accepted",
             "if count_new_mail_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:",

@@ -29,7 +29,7 @@ _LISTS = frozenset({"search", "start", "new", "resume", "fork", "task", "allow_p
 _PLACEHOLDERS = {"task": "{task}", "allow_poll": "{command}"}
 _PATTERNS = {
     **dict.fromkeys(("titles", "progress", "screen"), STATES),
-    "input": ("mark", "hint", "hint_color"),
+    "input": ("mark", "margin", "hint", "hint_color"),
     "endings": ("stopped", "failed", "passing"),
 }
 """The tables of regular expressions, each with its keys."""

@@ -15,7 +15,10 @@ OPEN = "open"
 BARRED = "barred"
 """The box is between two horizontal borders, has only a prompt symbol, or is next to a vertical bar."""
 ANY_SHAPE = "any"
-"""The box is bordered, or else a plain line of input."""
+"""The box is bordered, framed or open, whichever the screen shows."""
+
+ANY_MARGIN = "(?: *[│┃║])? *"
+"""The margin of a box whose definition names none. It fits every line, and covers the side of a frame."""
 
 ESC = "esc"
 ERROR = "error"
@@ -32,6 +35,8 @@ class InputBoxStyle(NamedTuple):
     """A bordered box counts only between plain rules, and while its first line is visible."""
     margin: str = " *"
     """Matches the prefix of the other lines."""
+    may_be_tall: bool = False
+    """The box may have more rows than its text needs."""
     shell_mark: str = "(?!)"
     """Matches the first line in shell mode."""
     hint: str = "(?!)"
@@ -40,6 +45,8 @@ class InputBoxStyle(NamedTuple):
     """Fully matches a colour, such as `808080`, that placeholders have and the user's text never has."""
     collapsed: str = "(?!)"
     """Matches the placeholder for a long paste, with its spaces removed."""
+    lines_beyond_breaks: tuple[int, ...] = (1,)
+    """By how much the number of lines in that placeholder may exceed the number of line breaks in the paste."""
     busy: str = "(?!)"
     """Matches the top border, or text below the box, while the agent is working or starting."""
     busy_above: str = "(?!)"
@@ -69,6 +76,15 @@ class InputBoxStyle(NamedTuple):
     stops: Pairs = ()
     """Patterns that detect ESC and ERROR in the non-empty lines above the box."""
 
+    @property
+    def may_repeat_mark(self) -> bool:
+        """Whether every line may begin with the mark, since the definition does not say how they begin."""
+        return self.margin == ANY_MARGIN
+
+    @property
+    def has_hint(self) -> bool:
+        return self.hint != "(?!)" or self.hint_color != "(?!)"
+
 
 SHELL_MODE = "its input box is in shell mode"
 _VIM = "its input box is in vim's normal mode"
@@ -93,6 +109,7 @@ STYLES = {
         hint=r'Try "',
         hint_color=r"(..)\1\1|brightblack",
         collapsed=r"\[(?:Pastedtext|\.\.\.Truncatedtext|Image)#\d+[^\]]*\]",
+        lines_beyond_breaks=(0,),
         busy=r"esc to interrupt",
         # Vim's normal mode is not shown, but pasting and Enter work there too.
         modes=(_VIM_MODES, ("it shows a sub-agent", r"(?m)^Message @\S|^[ ❯]+◯ main")),
@@ -152,6 +169,7 @@ STYLES = {
     ),
     opencode.TABLE.key: InputBoxStyle(
         BARRED,
+        may_be_tall=True,
         hint=r"Ask anything(?:…|\.\.\.)",
         collapsed=r"\[(?:Pasted~\d+lines|Image\d+|PDF\d+)\]",
         busy=r"[⬝■]{4}|\besc (?:again to )?interrupt",
@@ -178,6 +196,9 @@ STYLES = {
 
 _FROM_FILE = InputBoxStyle(
     ANY_SHAPE,
+    margin=ANY_MARGIN,
+    may_be_tall=True,
+    lines_beyond_breaks=(0, 1),
     collapsed=r"(?i)\[paste[^\]]*\](?:#\d+)?",
     modes=(_VIM_MODES,),
     before_bang=None,
@@ -196,9 +217,15 @@ def get_input_box_style(definition: AgentDefinition, program: str = "") -> Input
         style = style or _FROM_FILE
         patterns = dict(definition.input)
         return style._replace(
-            mark=re.sub(r"(?<!\\)(?:\\? |\\s)$", "(?: |$)", patterns["mark"]),  # a screen's lines end in no space
+            mark=_allow_line_to_end(patterns["mark"]),
+            margin=_allow_line_to_end(patterns["margin"]) if "margin" in patterns else style.margin,
             hint=patterns.get("hint", style.hint),
             hint_color=patterns.get("hint_color", style.hint_color),
         )
     running = catalog.find_agent_by_program(program)
     return style or (STYLES.get(running.key) if running else None)
+
+
+def _allow_line_to_end(prefix: str) -> str:
+    """Make the spaces at the end of a pattern optional on an empty line, since a screen's lines end in no space."""
+    return re.sub(r"(?<!\\)(?:\\? |\\s)+$", r"(?:\g<0>|$)", prefix)

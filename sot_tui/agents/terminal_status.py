@@ -117,7 +117,12 @@ def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
 
 
 def _find_state_by_text_patterns(patterns: Pairs, texts: Sequence[str]) -> str:
-    return next((state for state, pattern in patterns if any(_text_matches_regex(pattern, text) for text in texts)), "")
+    for state, pattern in patterns:
+        # Only a pattern that names a line break may span lines.
+        candidates = [*texts, "\n".join(["", *texts])] if re.search(r"\n|\\n", pattern) else texts
+        if any(_text_matches_regex(pattern, text) for text in candidates):
+            return state
+    return ""
 
 
 def _text_matches_regex(pattern: str, text: str) -> bool:

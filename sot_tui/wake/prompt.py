@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.input_boxes import BORDERED, SHELL_MODE, InputBoxStyle, get_input_box_style
 from sot_tui.wake import input_box
-from sot_tui.wake.input_box import InputBox, find_input_box
+from sot_tui.wake.box_position import MORE_LINES, InputBox, find_input_box
 from sot_tui.wake.screen_lines import is_horizontal_rule, read_screen_lines
 
 if TYPE_CHECKING:
@@ -45,8 +45,6 @@ MAX_ROWS = 3
 _WRAP_SLACK = 6
 """Columns that word wrapping may leave unused: the margin, the cursor, and a few to spare."""
 
-_MORE = re.compile(r"[↑↓] \d+ more")
-"""The note that some lines are scrolled out of view, such as `↑ 3 more`."""
 _PANEL_MARKS = ("●", "◯")
 _PANEL_MAIN = "  ● main"
 _VIM = re.compile(r"-- (?:INSERT|NORMAL|VISUAL|REPLACE)\b")
@@ -190,14 +188,14 @@ def _explain_missing_input_box(screen: ScreenSnapshot, lines: Sequence[str]) -> 
         and is_horizontal_rule(lines[cursor_row + 1], columns)
     ):
         return SHELL_MODE if lines[cursor_row].startswith(SHELL_GLYPH + NO_BREAK) else NO_GLYPH
-    if cursor_row > 0 and any(is_horizontal_rule(line, columns) and _MORE.search(line) for line in lines):
+    if cursor_row > 0 and any(is_horizontal_rule(line, columns) and MORE_LINES.search(line) for line in lines):
         return DRAFT  # a scrolled box shows no glyph, and only a draft is that long
     return NO_BOX
 
 
 def _find_layout_reason_not_to_type(screen: ScreenSnapshot, lines: Sequence[str], box: InputBox) -> str:
     """Return why the input box's size or surroundings forbid typing into it, or ""."""
-    if any(_MORE.search(lines[row]) for row in (box.first - 1, box.last + 1)):
+    if box.is_scrolled or box.has_more_below:
         return SCROLLED
     if count_new_mail_notice_rows(screen.columns - box.left - 2) > MAX_ROWS:
         return TOO_NARROW

@@ -17,6 +17,11 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.wake.terminal import ScreenSnapshot
 
+_TEXT = re.compile(r"[^\s─-▟]")
+"""Any character but those of borders and scrollbars."""
+_LABELLED_RULE = re.compile(r"^─{8}.*─$|\s─{8,}$")
+"""A rule that carries the agent's mode or its model's name."""
+
 
 def read_early_ending(screen: ScreenSnapshot, definition: AgentDefinition) -> StatusReport | None:
     """Return the report of a turn that has failed or was stopped, or None if the screen shows neither."""
@@ -47,7 +52,7 @@ def _read_last_paragraph(screen: ScreenSnapshot, definition: AgentDefinition) ->
     box = find_input_box(screen, style) if style else None
     paragraph: list[str] = []
     for line in reversed(read_screen_lines(screen)[: box.first if box else screen.cursor_y]):
-        has_text = re.search(r"[^\s─-▟]", line) is not None  # borders and scrollbars are no text
+        has_text = _TEXT.search(line) is not None and not _LABELLED_RULE.search(line)
         is_prompt = style is not None and re.match(style.mark, line.lstrip()) is not None
         if is_prompt or (paragraph and not has_text):
             break

@@ -28,7 +28,7 @@ def work(prompt):
     with open(os.path.expanduser("~/heard"), "a") as heard:
         print(prompt.splitlines()[0], file=heard)
     time.sleep(0.5)
-    show(os.popen(prompt.splitlines()[0].partition("run ")[2] + " 2>&1").read())
+    show(os.popen(prompt.splitlines()[0].partition("run ")[2] + " 2>&1").read() or "Done.\n")
 
 tty.setraw(0)
 for task in sys.argv[1:]:
@@ -182,7 +182,7 @@ def test_users_file_replaces_the_shipped_one(tmp_path):
         ("task = ['-i']", "must contain {task}"),
         ("input.hint = 'Type'", "needs a mark"),
         ("input = { mark = '>', hint = '.*' }", "even where there is no text"),
-        ("input.prompt = '>'", "the keys are mark, hint, hint_color"),
+        ("input.prompt = '>'", "the keys are mark, margin, hint, hint_color"),
         ("[titles]\ntask = ['{task}']", "task, which must stand above the first table"),
         ("input = { mark = '>', hint_color = '#6c7086' }", "without the #"),
         ("endings.passing = '529'", "needs failed"),

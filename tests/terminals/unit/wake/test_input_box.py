@@ -19,7 +19,7 @@ PASTED = {
 OBSTACLES = {
     **dict.fromkeys(("fresh", "finished", "finished-after-error", "esc", "error", "refused", "vim-insert"), ""),
     **dict.fromkeys(("draft", "draft-cursor-at-start", "draft-below-empty-line", "menu", *PASTED), DRAFT),
-    **dict.fromkeys(("trust", "permission"), DIALOG),
+    **dict.fromkeys(("trust", "permission", "model-offer", "model-offer-moved"), DIALOG),
     **dict.fromkeys(("wake-typed", "slash-menu"), DRAFT),
     "trust-menu": NO_BOX,
     "picker": NO_BOX,
