@@ -12,10 +12,11 @@ from sot_tui.agents.report import ERROR, IDLE
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import BETWEEN_TURNS, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values import Fleet, MailNoticeFailure
 
 FALLBACK_AFTER_SECS = 60.0
 
@@ -53,6 +54,22 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     report = session.report
     is_over = report.state in {IDLE, ERROR} or catalog.get_agent_definition(session.agent).has_protocol_screen
     return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
+
+
+def is_idle_with_mail(agent: AgentView, now: float) -> bool:
+    """Return whether an agent that runs on this machine has unread mail, and no turn in which it could come upon it."""
+    if not (agent.mail.unread and agent.is_local and agent.kind) or agent.is_resting:
+        return False
+    status = agent.status(now)
+    if status.state is State.SILENT:
+        return not status.is_starting
+    return status.state in BETWEEN_TURNS and status.state is not State.ENDED
+
+
+def find_stalled_mail(fleet: Fleet, agent: AgentView, now: float) -> MailNoticeFailure | None:
+    """Return why an agent needs the user in order to learn of its mail. The engine's finding may be a moment old."""
+    stall = fleet.stalled_mail.get(agent.address)
+    return stall if stall and is_idle_with_mail(agent, now) else None
 
 
 def describe_notification_method(agent: AgentView) -> str:

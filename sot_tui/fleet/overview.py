@@ -55,6 +55,7 @@ STOPPED_REASONS = (
     AttentionReason.LIMITED,
     AttentionReason.INTERRUPTED,
     AttentionReason.UNDELIVERED,
+    AttentionReason.UNTOLD,
     AttentionReason.HELD,
     AttentionReason.STALLED,
 )

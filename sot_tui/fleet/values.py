@@ -552,6 +552,8 @@ class Fleet(NamedTuple):
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""
     mail_notice_failures: Mapping[str, MailNoticeFailure] = MappingProxyType({})
     """Why an agent has not been told of its unread mail, by handle."""
+    stalled_mail: Mapping[str, MailNoticeFailure] = MappingProxyType({})
+    """Why an idle agent will not learn of its unread mail unless the user acts, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
     session_links: Mapping[str, HandleSessionLink] = MappingProxyType({})

@@ -199,6 +199,7 @@ def _should_push_without_hook(
         AttentionReason.CRASHED,
         AttentionReason.INTERRUPTED,
         AttentionReason.UNDELIVERED,
+        AttentionReason.UNTOLD,
         AttentionReason.STALLED,
         AttentionReason.FEEDBACK,
     }

@@ -12,7 +12,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
-from sot_tui.wake import policy, prompt
+from sot_tui.wake import policy
 from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
 from sot_tui.wake.prompt import InputBoxAvailability
 
@@ -23,6 +23,8 @@ HOLD_SECS = 4.0
 """Seconds to wait for the screen to stop changing before leaving the attempt to the next tick."""
 CONFIRM_SECS = 3.0
 """Seconds within which the typed line must appear in the input box."""
+LATE_CONFIRM_SECS = 10.0
+"""The same for an agent that is behind. The sooner Enter follows, the less likely the user types behind the line."""
 PASTE_SECS = 0.3
 """How long a pasted line must have been in the box. Some agents take an earlier Enter for part of the paste."""
 SENT_SECS = 1.5
@@ -133,8 +135,9 @@ class WakeAttempt:
 
     def _choose_step_after_typing(self, observation: TerminalObservation, now: float, typed_at: float) -> WakeStep:
         """Press Enter once the box holds only the notice and nothing else is in flight. Until then, wait or give up."""
-        prompt_state = prompt.read_input_box_state(observation.screen, self._row.definition)
+        prompt_state = policy.read_box_state(observation, self._row.definition)
         is_settled = not (observation.lag or observation.synchronizing or observation.queued)
+        is_settled = is_settled and observation.intake.is_reading
         if not self._row.definition.has_protocol_screen:
             self._stillness = self._stillness.observe_screen(observation.screen, now, self._row.definition)
             is_settled = is_settled and now - self._stillness.since >= PASTE_SECS
@@ -150,13 +153,14 @@ class WakeAttempt:
             self._sent_at = now
             self.enter_pending = False
             return PressEnterStep(observation.screen.revision)
-        if now - typed_at < CONFIRM_SECS:
+        is_behind = observation.queued or observation.intake.obstacle
+        if now - typed_at < (LATE_CONFIRM_SECS if is_behind else CONFIRM_SECS):
             return WaitAndRecheckStep("the line is not in the box yet")
         return EndWakeAttemptStep("the line was typed and is not alone in the box; Enter is owed")
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Succeed once the notice has left the box. If it stays, end the attempt with Enter still pending."""
-        box = prompt.read_input_box_state(observation.screen, self._row.definition)
+        box = policy.read_box_state(observation, self._row.definition)
         if box.verdict is not InputBoxAvailability.HOLDS:
             return EndWakeAttemptStep("")
         if now - self._sent_at < SENT_SECS:

@@ -19,8 +19,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.values import State
-from sot_tui.wake import dialog, prompt
-from sot_tui.wake.input_box import InputBox, find_input_box
+from sot_tui.wake import dialog, leftovers, prompt
+from sot_tui.wake.input_box import DRAFT, InputBox, find_input_box
+from sot_tui.wake.intake import TAKEN_IN, InputIntake
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
 from sot_tui.wake.screen_lines import read_screen_lines
 
@@ -94,6 +95,7 @@ class TerminalObservation(NamedTuple):
     """Seconds since the user last typed into the row, or None if they never have."""
     report: StatusReport | None = None
     """The status that the agent has reported to the terminal. If None, it is taken from `screen`."""
+    intake: InputIntake = TAKEN_IN
 
 
 class AgentStateForWakeDecision(NamedTuple):
@@ -222,6 +224,21 @@ def has_background_agents(observation: TerminalObservation, prompt_state: InputB
     )
 
 
+def read_box_state(observation: TerminalObservation, definition: AgentDefinition) -> InputBoxState:
+    """Return the state of the input box. The notice is still ours if our own Enter has added a line break to it.
+
+    That does not go for the protocol's box, which must hold exactly the line (WAK-09).
+    """
+    state = prompt.read_input_box_state(observation.screen, definition)
+    if definition.has_protocol_screen or not observation.intake.is_ours or state.reason != DRAFT:
+        return state
+    style = prompt.get_wake_style(definition)
+    screen = observation.screen
+    if leftovers.shows_notice(screen, style) and leftovers.holds_text_and_line_break(screen, style, prompt.WAKE_LINE):
+        return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {prompt.WAKE_LINE}", state.box)
+    return state
+
+
 def decide_wake(
     observation: TerminalObservation, row: AgentStateForWakeDecision, still_s: float, rest_s: float = 0.0
 ) -> WakeDecision:
@@ -231,16 +248,14 @@ def decide_wake(
     polls, which can miss a change. It is therefore used only to dismiss stale signs that the agent is working, never as
     proof that the screen is still.
     """
-    prompt_state = prompt.read_input_box_state(observation.screen, row.definition)
+    prompt_state = read_box_state(observation, row.definition)
 
     def build_do_not_wake_decision(reason: str, *, waits: bool = False) -> WakeDecision:
         return WakeDecision(WakeAction.NO, reason, prompt_state, waits)
 
-    refused = why_typing_is_forbidden(row)
+    refused = why_typing_is_forbidden(row) or (VIM if prompt_state.vim else "")
     if refused:
         return build_do_not_wake_decision(refused)
-    if prompt_state.vim:
-        return build_do_not_wake_decision(VIM)
     if observation.lag or observation.synchronizing:
         return build_do_not_wake_decision(SCREEN_LAGGING, waits=True)
     if prompt_state.verdict is InputBoxAvailability.REFUSED:
@@ -253,6 +268,8 @@ def decide_wake(
         return build_do_not_wake_decision(UNREAD_KEYS, waits=True)
     if observation.user_idle_s is not None and observation.user_idle_s < USER_TYPING_SECS:
         return build_do_not_wake_decision(USER_TYPING, waits=True)
+    if observation.intake.obstacle:
+        return build_do_not_wake_decision(observation.intake.obstacle)
     if still_s < STILL_SECS:
         return build_do_not_wake_decision(SCREEN_CHANGING, waits=True)
     return WakeDecision(
@@ -274,6 +291,8 @@ class LastWakeRecord(NamedTuple):
     """Whether the wake line was typed but has not been submitted."""
     not_before: float = 0.0
     """The monotonic time before which Enter is not retried, since a hung agent may not have read the last one yet."""
+    is_lost: bool = False
+    """Whether the line left the input box before we pressed Enter: the user deleted it, or the agent dropped it."""
 
 
 class ScheduledWakeAction(Enum):

@@ -9,7 +9,7 @@ from sot_tui.engine.limits.continuing import UsageLimitHandler
 from sot_tui.engine.notify.pushing import PushService
 from sot_tui.engine.planned import missing_programs
 from sot_tui.engine.planned.missing_programs import MissingProgram, MissingPrograms
-from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.fleet.lifecycle.holds import ListHolds
 from sot_tui.fleet.overview import AgentListSection
@@ -154,7 +154,7 @@ async def test_continue_reaches_every_agent_that_the_login_stopped(engine, monke
         pass
 
     continued = []
-    monkeypatch.setattr(keyboard, "close_usage_limit_dialog", close_nothing)
+    monkeypatch.setattr(escape_key, "close_usage_limit_dialog", close_nothing)
     engine.prompts.send_continue = send_continue
     engine.prompts.plugins = ClaudePluginConnections(lambda: None)
     engine.core.fleet, _ = start_tasks(LOGGED_OUT, (ERROR, "Prompt is too long"), LOGGED_OUT)

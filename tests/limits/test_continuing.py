@@ -14,7 +14,7 @@ from sot_tui.base import paths
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, SendPromptResult
 from sot_tui.engine.limits import continuing
 from sot_tui.engine.limits.auto_continue import MAX_RETRIES, RECENT_SECS, AutoContinuer
-from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
@@ -51,7 +51,7 @@ def engine(engine, monkeypatch):
     engine.records = engine.core.get(ContinueRecords)
     engine.terminals.restarts = SimpleNamespace(restart_agent=record("restart"), change_account=record("move"))
     engine.terminals.get_start_environment = lambda _: None
-    monkeypatch.setattr(keyboard, "close_usage_limit_dialog", record("esc"))
+    monkeypatch.setattr(escape_key, "close_usage_limit_dialog", record("esc"))
     return engine
 
 

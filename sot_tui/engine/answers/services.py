@@ -37,6 +37,15 @@ async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[]
     await MailNoticeService(core, core.get(create_session_watcher), terminals.wake_pool.run).run(mark_healthy)
 
 
+async def _report_stalled_mail(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    terminals = core.get(TerminalServices)
+    await terminals.loaded.wait()
+    from sot_tui.engine.mail.stalls import StalledMailWatch  # noqa: PLC0415
+
+    await StalledMailWatch(core, terminals).run(mark_healthy)
+
+
 add_service("doors", _serve_hook_requests)
 add_service("notices", _notify_agents_of_new_mail)
+add_service("stalled mail", _report_stalled_mail)
 add_service("questions", report_unanswered_questions)

@@ -31,7 +31,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.limits.auto_continue import AutoContinuer
 from sot_tui.engine.limits.successors import HandOverService
-from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import Row, TerminalRequestRefused
@@ -132,7 +132,7 @@ class UsageLimitHandler:
             if queue and queue.prompts[0].first_task and not queue.pause_reason:  # it never began
                 return CommandOutcome(succeeded=True)
         elif row:
-            await keyboard.close_usage_limit_dialog(rows, row.id)
+            await escape_key.close_usage_limit_dialog(rows, row.id)
         now = self._core.home.clock.now()
         session = agent.evidence.session
         plugin = self._prompts.plugins.get_route_for_pid(session.pid)

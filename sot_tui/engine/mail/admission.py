@@ -12,7 +12,7 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase, explain_why_mail_
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import LOADING, is_loading_conversation
-from sot_tui.wake import input_box, policy
+from sot_tui.wake import policy
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
@@ -40,8 +40,4 @@ def _explain_why_typing_must_wait(agent: AgentView, now: float) -> str:
         return LOADING
     if agent.is_setting_up or agent.evidence.best_status_report.state == WORKING:
         return policy.WORKING
-    # The line would be in the way of a prompt. One that is held up may be waiting for that very line to be sent.
-    is_prompt_next = (
-        agent.queue.due_prompts and not agent.queue.pause_reason and agent.queue.wait_reason != input_box.DRAFT
-    )
-    return "a prompt goes first" if is_prompt_next else ""
+    return ""

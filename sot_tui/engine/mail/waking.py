@@ -1,8 +1,8 @@
 """Wakes agents that have unread mail, by typing a fixed line and Enter into their terminals.
 
 Terminals are checked every two seconds, and at once when mail arrives. `wake.policy` and `wake.attempt` decide from a
-screen snapshot what may be typed, and when (WAK-01 to WAK-11). This module types it only if the screen has not changed
-since. Unread mail is counted under the shared inbox lock, and again just before typing; a locked inbox is retried at
+screen snapshot what may be typed, and when (WAK-01 to WAK-11). The terminal's typist does the typing.
+Unread mail is counted under the shared inbox lock, and again just before typing; a locked inbox is retried at
 the next check. Earlier wake-ups are remembered only in memory, so after a restart each terminal is checked once and
 gets at most an Enter. No other code types without a request from the user, and this code types no other keys.
 """
@@ -10,6 +10,7 @@ gets at most an Enter. No other code types without a request from the user, and 
 from __future__ import annotations
 
 import asyncio
+from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import terminal_status
@@ -70,6 +71,8 @@ NO_ENTRY = "its address is not in the registry"
 NOT_READY = "its terminal is not ready"
 READ_MEANWHILE = "its mail was read meanwhile"
 ENTER_PENDING = "the line is typed, Enter is owed"
+NOTICE_GONE = "the notice has left its input box without being sent"
+TYPIST_BUSY = "a prompt or an answer is being typed"
 SPANS_KEPT = 200
 """How many wakes are remembered for each handle."""
 
@@ -257,9 +260,7 @@ class WakeService:
         is_nothing_due = due in {ScheduledWakeAction.NOTHING, ScheduledWakeAction.FORGET}
         # A new daemon looks once even if nothing is due: the last one may have typed the line but no Enter.
         if is_nothing_due and not is_first_check:
-            last_wake = self._last_wakes.get(handle)
-            needs_enter = last_wake is not None and last_wake.enter_pending
-            reason = ENTER_PENDING if counted.unread and needs_enter else ""
+            reason = _explain_unsent_notice(self._last_wakes.get(handle)) if counted.unread else ""
             self._set_reason_for_not_waking(handle, reason)
             return
         goal = WakeAttemptMode.WAKE if due is ScheduledWakeAction.WAKE else WakeAttemptMode.COMPLETE
@@ -316,49 +317,68 @@ class WakeService:
         if isinstance(facts, str):
             return facts
         attempt = WakeAttempt(goal, facts, self._monotonic_now(), self._idle_periods.get(handle, UNSEEN))
+        async with AsyncExitStack() as turn:
+            reason = await self._follow_steps(row, handle, counted, attempt, turn)
+        return self._finish_wake_attempt(handle, attempt, reason)
+
+    async def _follow_steps(
+        self, row: Row, handle: str, counted: inbox.UnreadCount, attempt: WakeAttempt, turn: AsyncExitStack
+    ) -> str:
+        """Perform an attempt's steps. The typist's turn is taken at the first key, so watching delays no prompt."""
+        definition = self._rows.get_definition(row.agent)
+        typist = self._rows.screens.get_typist(row.id)
+        has_turn = False
         while True:
             snapshot = await self._rows.screens.read_screen(row.id)
             if isinstance(snapshot, TerminalRequestRefused):
-                return self._finish_wake_attempt(handle, attempt, snapshot.message)
-            if snapshot.signs.at_prompt and not facts.definition.has_protocol_screen:  # a shell's mark may look alike
-                return self._finish_wake_attempt(handle, attempt, NOT_READY)
-            if prompt.read_input_box_state(snapshot.screen, facts.definition).vim:
+                return snapshot.message
+            if not has_turn and typist.turn.locked():
+                return TYPIST_BUSY
+            if snapshot.signs.at_prompt and not definition.has_protocol_screen:  # a shell's mark may look alike
+                return NOT_READY
+            if prompt.read_input_box_state(snapshot.screen, definition).vim:
                 self._runs_in_vim_mode.add(row.run)
-            observation = _build_terminal_observation(snapshot, facts.definition)
-            match attempt.choose_next_step(observation, self._monotonic_now()):
+            step = attempt.choose_next_step(_build_terminal_observation(snapshot, definition), self._monotonic_now())
+            if not has_turn and isinstance(step, TypeNewMailNoticeStep | PressEnterStep):
+                await turn.enter_async_context(typist.turn)
+                has_turn = True
+            match step:
                 case WaitAndRecheckStep():
                     await asyncio.sleep(SCREEN_POLL_SECS)
                 case TypeNewMailNoticeStep():
-                    is_still_wanted = await self._type_wake_up_prompt(row, handle, attempt, snapshot, counted)
-                    if not is_still_wanted:
-                        return READ_MEANWHILE
+                    if reason := await self._type_notice(row, handle, attempt, snapshot, counted):
+                        attempt.roll_back_unperformed_step()
+                        return reason
                 case PressEnterStep():
                     await self._press_enter(row, handle, attempt, snapshot, counted)
                 case EndWakeAttemptStep(reason):
-                    return self._finish_wake_attempt(handle, attempt, reason)
+                    return reason
 
-    async def _type_wake_up_prompt(
+    async def _type_notice(
         self, row: Row, handle: str, attempt: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
-    ) -> bool:
-        """Type the wake-up line into an agent's terminal. Return False if the line is no longer wanted.
+    ) -> str:
+        """Type the wake-up line into an agent's terminal. Return why the attempt must end instead, or "".
 
         Watching the screen took time, so the mail is counted and the policy is asked once more. If the screen has
         changed since `snapshot`, nothing is typed and the step is rolled back, so that the attempt looks again.
         """
+        typist = self._rows.screens.get_typist(row.id)
+        if reason := typist.explain_wait(snapshot):
+            return reason
         recounted = await self._blocking(inbox.count_unread, self._home, handle)
         facts = await self._blocking(self._read_wake_policy_inputs, row, handle)
         if not isinstance(recounted, inbox.UnreadCount) or not recounted.unread:
-            return False
+            return READ_MEANWHILE
         if isinstance(facts, str):  # an error message: the agent's registry entry could not be read
-            return False
-        if policy.why_typing_is_forbidden(facts) or self._explain_hold(handle):
-            return False
+            return facts
+        if reason := policy.why_typing_is_forbidden(facts) or self._explain_hold(handle):
+            return reason
         session_id = self._find_session_to_notify_of_mail(handle, recounted)
         if session_id:
             # The session's hooks can announce the same mail. Only whoever claims the notice first may give it.
             has_claimed = await self._blocking(marks.try_claim_unread_mail_notice, self._home, session_id, recounted)
             if not has_claimed:
-                return False
+                return READ_MEANWHILE
         first_unread = recounted.newest - recounted.unread + 1
         span = AnnouncedInboxRange(first=first_unread, last=max(recounted.newest, counted.newest))
         # Record the wake before typing, so that the line is never typed twice, whatever happens meanwhile.
@@ -367,7 +387,7 @@ class WakeService:
         line = prompt.WAKE_LINE.encode()
         if not facts.definition.has_protocol_screen:  # in a paste, no letter can be taken for a shortcut
             line = keys.encode_paste(prompt.WAKE_LINE, extract_input_modes(snapshot.screen))
-        error = await self._rows.screens.type_if_screen_unchanged(row.id, line, snapshot)
+        error = await typist.begin_text(line, snapshot)
         if error:
             attempt.roll_back_unperformed_step()
             if session_id:
@@ -378,16 +398,17 @@ class WakeService:
                 self._last_wakes[handle] = previous
         else:
             self._spans[handle] = [*self._spans.get(handle, ()), span][-SPANS_KEPT:]
-        return True
+        return ""
 
     async def _press_enter(
         self, row: Row, handle: str, attempt: WakeAttempt, snapshot: TerminalSnapshot, counted: inbox.UnreadCount
     ) -> None:
         """Submit the typed line if the screen is unchanged, and record the wake. Otherwise the attempt looks again."""
         self._on_woken(row.id)
-        error = await self._rows.screens.type_if_screen_unchanged(row.id, b"\r", snapshot)
+        error = await self._rows.screens.get_typist(row.id).write(b"\r", snapshot)
         if error:
             attempt.roll_back_unperformed_step()
+            await asyncio.sleep(SCREEN_POLL_SECS)
             return
         now = self._monotonic_now()
         previous = self._last_wakes.get(handle)
@@ -408,10 +429,11 @@ class WakeService:
             return reason
         if attempt.enter_pending and not last_wake.enter_pending:
             self._last_wakes[handle] = last_wake._replace(enter_pending=True)
-        elif attempt.found_free:
+        elif attempt.found_free and last_wake.enter_pending:
             # The line has left the input box, so no Enter is pending. The same mail is announced again only after ten
             # minutes.
-            self._last_wakes[handle] = last_wake._replace(enter_pending=False)
+            had_enter = bool(last_wake.not_before)
+            self._last_wakes[handle] = last_wake._replace(enter_pending=False, is_lost=not had_enter)
         return reason
 
     # -- facts about a row ---------------------------------------------------------------------------------------------
@@ -478,6 +500,14 @@ class WakeService:
         return self._home.clock.monotonic()
 
 
+def _explain_unsent_notice(last_wake: LastWakeRecord | None) -> str:
+    if last_wake is None:
+        return ""
+    if last_wake.enter_pending:
+        return ENTER_PENDING
+    return NOTICE_GONE if last_wake.is_lost else ""
+
+
 def _build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDefinition) -> TerminalObservation:
     return TerminalObservation(
         screen=snapshot.screen,
@@ -486,4 +516,5 @@ def _build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDef
         queued=snapshot.queued,
         user_idle_s=snapshot.person_s,
         report=terminal_status.terminal_status_to_status_report(snapshot.signs, definition),
+        intake=snapshot.intake,
     )

@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.features import add_service
 from sot_tui.engine.limits.hand_over_journal import HandOverJournal
 from sot_tui.engine.mail.user_store import open_user_store
-from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.attaching import Addressee, has_files_to_attach
 from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections
 from sot_tui.engine.prompts.queues import PromptQueueStore
@@ -343,7 +343,7 @@ class PromptDispatcher:
             return
         plugin = self.plugins.get_route_for_pid(agent.session.pid) if agent.session else None
         if agent.status(self._clock.now()).state is State.LIMITED:
-            await keyboard.close_usage_limit_dialog(self._rows, agent.row.id)
+            await escape_key.close_usage_limit_dialog(self._rows, agent.row.id)
             return
         text = await plugin.take_restored_prompt() if plugin else ""
         if text:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.plugin_route import PluginRoute
 from sot_tui.engine.prompts.queues import hold_after_interrupt
@@ -133,4 +133,4 @@ class _EscapeKey:
         return PromptReadiness(busy=state is State.WORKING and not agent.end_reason)
 
     async def interrupt(self) -> bool:
-        return await keyboard.press_escape(await self._core.get(TerminalServices).wait_for_rows(), self._row)
+        return await escape_key.press_escape(await self._core.get(TerminalServices).wait_for_rows(), self._row)

@@ -1,8 +1,7 @@
 """Types a prompt into an agent's terminal: paste it, check the input box, press Enter, and confirm the submission.
 
-Text goes only into an input box that is known to be empty, and only as a bracketed paste. Every write refers to the
-snapshot that it was based on, and the capsule refuses it if the screen has changed or the user has
-pressed a key since. Nothing is ever deleted from an input box: text that could not be sent stays there for the user.
+Text goes only into an input box that is known to be empty, and only as a bracketed paste. An attempt has the turn of
+the terminal's typist throughout. Text that could not be sent stays in the box, and is not pasted a second time.
 """
 
 from __future__ import annotations
@@ -10,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, NamedTuple
-from weakref import WeakSet
 
 from sot_tui.agents import input_boxes, terminal_status
 from sot_tui.agents.prompts.attachments import ExpandedPrompt
@@ -21,26 +19,25 @@ from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.engine.terminals.capsule import keys
-from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes, TerminalSnapshot
-from sot_tui.wake import dialog, input_box, pastes
-from sot_tui.wake.policy import USER_TYPING_SECS
-from sot_tui.wake.screen_lines import read_screen_lines
+from sot_tui.wake import dialog, input_box, leftovers, pastes
+from sot_tui.wake.policy import STILL_SECS, USER_TYPING_SECS
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
+    from collections.abc import Callable
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.input_boxes import InputBoxStyle
     from sot_tui.engine.terminals.row_manager import RowManager
+    from sot_tui.engine.terminals.typist import Typist
     from sot_tui.fleet.queue_file import StoredPrompt
     from sot_tui.wake.terminal import ScreenSnapshot
 
 BY_KEYS = "keys"
-POLL_SECS = 0.05
 SETTLE_SECS = 0.2
 """How long the input box must look right before we type. Some agents treat an earlier Enter as part of the paste."""
 START_SECS = 4.0
@@ -55,8 +52,8 @@ MENU_SECS = 2.0
 """How long a command menu may take to open."""
 STALLED_SECS = 10.0
 """How long a screen may stay unchanged before we stop waiting for the agent to react."""
-MAX_WAIT_SECS = 90.0
-"""The maximum wait if the screen keeps changing."""
+MAX_ENTERS = 3
+"""How often Enter is pressed if the agent takes it for a line break in the paste."""
 
 UNKNOWN_BOX = "the agent's file has no [input], so type the prompt in its terminal"
 NOT_RUNNING = "it is not running"
@@ -64,15 +61,11 @@ USER_TYPES = "you are typing in its terminal"
 CHANGING = "its screen is still changing"
 _LEFT_IN_BOX = "the prompt was pasted but not sent: check its input box"
 
-_ASKS_FOR_SECOND_ESC = "esc again to interrupt"
 _ENTER = b"\r"
-_ESC = b"\x1b"
 _NO_KEYS = b""
 """An empty write, which only has the capsule confirm that the screen is unchanged."""
 _ROUTE_STOPS = {"esc": route.ESC, "error": route.ERROR}
 """The route's name for each reason that `input_box.detect_why_turn_stopped` can give."""
-_settled_terminals: WeakSet[CapsuleClient] = WeakSet()
-"""The terminals whose agent has finished starting, and whose last prompt was no slash command."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,13 +81,15 @@ class TypingRoute:
     """If present, a more reliable source for the session's state than the screen."""
     stopping: asyncio.Event | None = None
     """Set when the engine is about to stop."""
+    prompt: StoredPrompt | None = None
+    """The next prompt. What an earlier attempt left of it in the input box is no draft."""
     route_id: str = BY_KEYS
 
     async def check_readiness(self) -> PromptReadiness:
         """Return whether the agent can accept a prompt, judging by its reported state and its screen."""
         if self.report.state == WORKING:
             return PromptReadiness(busy=True)
-        obstacle = await explain_why_prompt_must_wait(self.rows, self.row, self.agent)
+        obstacle = await explain_why_prompt_must_wait(self.rows, self.row, self.agent, self.prompt)
         if self.plugin:
             return replace(await self.plugin.check_readiness(), obstacle=obstacle, needs_typing=False)
         snapshot = await self.rows.screens.read_screen(self.row)
@@ -136,7 +131,9 @@ class _TypingAborted(Exception):
         self.delivery = DeliveryResult(status, reason)
 
 
-async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str) -> str:
+async def explain_why_prompt_must_wait(
+    rows: RowManager, row_id: str, agent: str, prompt: StoredPrompt | None = None
+) -> str:
     """Return why a prompt cannot be typed now, or "" if the agent's input box is empty and accepts keys.
 
     The result is also "" if the agent's kind of input box is unknown, as waiting would not help. `type_prompt` then
@@ -145,8 +142,21 @@ async def explain_why_prompt_must_wait(rows: RowManager, row_id: str, agent: str
     snapshot = await rows.screens.read_screen(row_id)
     if isinstance(snapshot, TerminalRequestRefused):
         return NOT_RUNNING
-    obstacle = _find_reason_not_to_type(snapshot, rows.get_definition(agent))
+    text = pastes.sanitize_prompt(_choose_text(prompt)) if prompt else ""
+    typist = rows.screens.get_typist(row_id)
+    definition = rows.get_definition(agent)
+    if _holds_leftover(typist, snapshot, definition, text):
+        return snapshot.intake.obstacle
+    obstacle = _find_reason_not_to_type(snapshot, definition) or typist.explain_wait(snapshot)
     return "" if obstacle == UNKNOWN_BOX else obstacle
+
+
+def _holds_leftover(typist: Typist, snapshot: TerminalSnapshot, agent: AgentDefinition, text: str) -> bool:
+    """Return whether what looks like a draft is only the typist's own `text`."""
+    if not typist.has_left_text(text, snapshot) or _find_reason_not_to_type(snapshot, agent) != input_box.DRAFT:
+        return False
+    style = input_boxes.get_input_box_style(agent, snapshot.signs.program)
+    return style is not None and input_box.input_box_contains_only(snapshot.screen, style, text)
 
 
 async def type_prompt(
@@ -160,7 +170,8 @@ async def type_prompt(
     try:
         style = await _detect_input_box_style(rows, row_id, agent)
         prompt = ExpandedPrompt((text,)) if isinstance(text, str) else text
-        await _TypingAttempt(rows, row_id, agent, style, prompt).run(stopping)
+        async with rows.screens.get_typist(row_id).turn:
+            await _TypingAttempt(rows, row_id, agent, style, prompt).run(stopping)
     except pastes.UntypablePrompt as error:
         return DeliveryResult(DeliveryStatus.FAILED, str(error))
     except _TypingAborted as stopped:
@@ -194,7 +205,7 @@ async def finish_typing(
     text = _choose_text(prompt)
     if isinstance(snapshot, TerminalRequestRefused):
         return None
-    if snapshot.lag or snapshot.queued:  # the screen is not up to date
+    if snapshot.lag or snapshot.queued or snapshot.intake.obstacle:  # the screen is not up to date
         return None
     style = input_boxes.get_input_box_style(rows.get_definition(agent), snapshot.signs.program)
     has_user_typed = snapshot.person_s is not None and snapshot.person_s < age + USER_TYPING_SECS
@@ -209,41 +220,11 @@ async def finish_typing(
     if not has_text_in_box or prompt.attach:
         return None
     try:
-        await _TypingAttempt(rows, row_id, agent, style, ExpandedPrompt((text,))).submit_earlier_paste(snapshot)
+        async with rows.screens.get_typist(row_id).turn:
+            await _TypingAttempt(rows, row_id, agent, style, ExpandedPrompt((text,))).submit_earlier_paste(snapshot)
     except (pastes.UntypablePrompt, _TypingAborted):
         return None
     return DeliveryResult(DeliveryStatus.DELIVERED)
-
-
-async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
-    """Press Esc once if the screen shows the usage limit dialog, and wait until it has closed."""
-    pressed = False
-    async for snapshot in _poll_screen_snapshots(rows, row_id, STALLED_SECS):
-        shown_dialog = dialog.detect_dialog(snapshot.screen)
-        if shown_dialog is None or shown_dialog.kind is not dialog.DialogKind.LIMIT:
-            return
-        if not pressed and not _is_user_typing(snapshot):
-            refused = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot)
-            pressed = not refused  # None means that the capsule did not answer, so the key may have been pressed
-
-
-async def press_escape(rows: RowManager, row_id: str) -> bool:
-    """Press Esc, twice if the agent asks for that, and return whether it was pressed."""
-    pressed = False
-    async for snapshot in _poll_screen_snapshots(rows, row_id, MENU_SECS / 2, MENU_SECS):
-        if pressed and not _asks_for_second_escape(snapshot):
-            continue
-        refused = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot)
-        if refused:
-            continue
-        if pressed:  # that was the second Esc
-            break
-        pressed = True
-    return pressed
-
-
-def _asks_for_second_escape(snapshot: TerminalSnapshot) -> bool:
-    return any(_ASKS_FOR_SECOND_ESC in line for line in read_screen_lines(snapshot.screen))
 
 
 async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> InputBoxStyle:
@@ -253,7 +234,7 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
     """
     if style := input_boxes.get_input_box_style(rows.get_definition(agent)):
         return style
-    async for snapshot in _poll_screen_snapshots(rows, row_id, START_SECS, START_SECS):
+    async for snapshot in rows.screens.get_typist(row_id).watch_screen(START_SECS, START_SECS):
         if style := input_boxes.get_input_box_style(rows.get_definition(agent), snapshot.signs.program):
             return style
     raise _TypingAborted(DeliveryStatus.FAILED, UNKNOWN_BOX)
@@ -261,7 +242,7 @@ async def _detect_input_box_style(rows: RowManager, row_id: str, agent: str) -> 
 
 def is_at_empty_input_box(snapshot: TerminalSnapshot, agent: AgentDefinition) -> bool:
     """Return whether the screen proves that an agent is idle, with no draft and nobody typing."""
-    return not _find_reason_not_to_type(snapshot, agent)
+    return not (_find_reason_not_to_type(snapshot, agent) or snapshot.queued or snapshot.intake.obstacle)
 
 
 def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: AgentDefinition) -> str:
@@ -282,44 +263,15 @@ def _find_reason_not_to_type(snapshot: TerminalSnapshot, agent: AgentDefinition)
         return reason
     if not extract_input_modes(snapshot.screen).bracketed_paste:
         return input_box.STARTING
-    return USER_TYPES if _is_user_typing(snapshot) else ""
+    return USER_TYPES if is_user_typing(snapshot) else ""
 
 
 def _get_state_reported_by_agent(snapshot: TerminalSnapshot, agent: AgentDefinition) -> str:
     return terminal_status.terminal_status_to_status_report(snapshot.signs, agent).state
 
 
-def _is_user_typing(snapshot: TerminalSnapshot) -> bool:
+def is_user_typing(snapshot: TerminalSnapshot) -> bool:
     return snapshot.person_s is not None and snapshot.person_s < USER_TYPING_SECS
-
-
-async def _poll_screen_snapshots(
-    rows: RowManager, row_id: str, stalled_secs: float, secs: float = MAX_WAIT_SECS
-) -> AsyncIterator[TerminalSnapshot]:
-    """Poll an agent's terminal, and yield each screen snapshot that has no pending input or output.
-
-    Stop when the terminal closes, when its screen has not changed for `stalled_secs`, or after `secs` in total.
-    """
-    now = asyncio.get_running_loop().time
-    began = now()
-    changed_at = began
-    last_progress = None
-    while True:
-        snapshot = await rows.screens.read_screen(row_id)
-        if isinstance(snapshot, TerminalRequestRefused):
-            return
-        # An agent that is reading a long paste makes progress even if its screen stays the same.
-        progress = (snapshot.screen.revision, snapshot.queued)
-        if progress != last_progress:
-            last_progress = progress
-            changed_at = now()
-        is_in_flux = snapshot.lag or snapshot.synchronizing or snapshot.queued
-        if not is_in_flux:
-            yield snapshot
-        has_stalled = now() - changed_at > stalled_secs
-        if has_stalled or now() - began > secs:
-            return
-        await asyncio.sleep(POLL_SECS)
 
 
 class _TypingAttempt:
@@ -328,6 +280,7 @@ class _TypingAttempt:
     def __init__(self, rows: RowManager, row_id: str, agent: str, style: InputBoxStyle, prompt: ExpandedPrompt) -> None:
         self._rows = rows
         self._row_id = row_id
+        self._typist = rows.screens.get_typist(row_id)
         self._agent = rows.get_definition(agent)
         self._style = style
         self._text = pastes.sanitize_prompt("".join(prompt.texts))
@@ -342,18 +295,24 @@ class _TypingAttempt:
     async def run(self, stopping: asyncio.Event | None) -> None:
         """Paste and submit the prompt, and return once the agent has accepted it."""
         notify_test_of_race_point("typing.begun")
-        await self._paste_prompt(stopping)
+        snapshot = await self._rows.screens.read_screen(self._row_id)
+        if isinstance(snapshot, TerminalSnapshot) and _holds_leftover(self._typist, snapshot, self._agent, self._text):
+            self._inputs = snapshot.inputs
+        else:
+            await self._paste_prompt(stopping)
         notify_test_of_race_point("typing.pasted")
-        client = self._rows.get_capsule_client(self._row_id)
         # A command such as `/clear` may restart the agent's screen, so the next prompt waits `START_SECS` again.
-        if client and self._text.startswith("/"):
-            _settled_terminals.discard(client)
+        if self._text.startswith("/"):
+            self._typist.has_agent_settled = False
         if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
             await self._submit_slash_command(names)
         else:
+            if not any(piece.is_image for piece in self._pieces):  # the same text may come with other images
+                self._typist.remember_text(self._text, self._inputs)
             await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
         notify_test_of_race_point("typing.entered")
         await self._wait_until_submitted()
+        self._typist.forget_text()
 
     async def submit_earlier_paste(self, snapshot: TerminalSnapshot) -> None:
         """Submit a prompt that an earlier attempt pasted and left in the input box.
@@ -423,19 +382,19 @@ class _TypingAttempt:
         longest = START_SECS + READY_SECS
         if client is None:
             raise _TypingAborted(DeliveryStatus.NOT_NOW, NOT_RUNNING)
-        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, longest, longest):
+        async for snapshot in self._typist.watch_screen(longest, longest):
             if stopping and stopping.is_set():
                 raise _TypingAborted(DeliveryStatus.NOT_NOW, "the background service is stopping")
-            if reason := _find_reason_not_to_type(snapshot, self._agent):
+            if reason := _find_reason_not_to_type(snapshot, self._agent) or self._typist.explain_wait(snapshot):
                 raise _TypingAborted(DeliveryStatus.NOT_NOW, reason)
-            has_started = client in _settled_terminals or bool(snapshot.signs.report.state)
+            has_started = self._typist.has_agent_settled or bool(snapshot.signs.report.state)
             settle_secs = SETTLE_SECS if has_started else START_SECS
             if now() - began < settle_secs:
                 continue
-            _settled_terminals.add(client)
+            self._typist.has_agent_settled = True
             self._before = snapshot.screen
             self._inputs = snapshot.inputs
-            refused = await self._rows.screens.type_if_screen_unchanged(self._row_id, data, snapshot)
+            refused = await self._typist.begin_text(data, snapshot)
             if refused is None:
                 raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
             if not refused:
@@ -445,14 +404,14 @@ class _TypingAttempt:
     async def _send_paste_in_parts(self, text: str) -> None:
         """Send a paste that is too long for one write.
 
-        The capsule blocks other input meanwhile, and always sends the end-of-paste marker.
+        A key of the user's cuts it short. The capsule always sends the end-of-paste marker.
         """
         client = self._rows.get_capsule_client(self._row_id)
         try:
-            if client is None or await client.paste(text):
+            if client is None or await client.paste(text, by_user=False):
                 raise _TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")
             snapshot = await client.fetch_screen_snapshot()
-            self._inputs = snapshot.inputs  # the capsule counts a streamed paste as user input
+            self._inputs = snapshot.inputs  # an older capsule counts a streamed paste as user input
         except CapsuleUnreachable as error:
             raise _TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box") from error
 
@@ -481,7 +440,7 @@ class _TypingAttempt:
 
         For a command that takes arguments, Enter in the menu only completes the name and adds a space.
         """
-        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
+        async for snapshot in self._typist.watch_screen(STALLED_SECS):
             if not self._input_box_has_prompt(snapshot):
                 return
             was_space_added = snapshot.screen.cursor_x > before_enter.screen.cursor_x
@@ -509,7 +468,7 @@ class _TypingAttempt:
         On timeout, return whichever entry is highlighted, or "" if none is. With no `names`, it always times out.
         """
         choice = ""
-        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, MENU_SECS, STALLED_SECS):
+        async for snapshot in self._typist.watch_screen(MENU_SECS, STALLED_SECS):
             choice = self._read_selected_menu_entry(snapshot)
             if choice in names:
                 break
@@ -530,19 +489,21 @@ class _TypingAttempt:
         """
         now = asyncio.get_running_loop().time
         matching_since = None
-        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
+        async for snapshot in self._typist.watch_screen(STALLED_SECS):
             if snapshot.inputs != self._inputs:  # the user may even have submitted the prompt
                 raise _TypingAborted(DeliveryStatus.UNKNOWN, "you typed in its terminal while the prompt was pasted")
             if snapshot.signs.at_prompt:  # the agent has exited, and Enter would run the text in a shell
                 break
             if not condition(snapshot):
+                if self._has_dialog_replaced_box(snapshot):
+                    break  # its answer needs the typist
                 matching_since = None
                 continue
             if matching_since is None:
                 matching_since = now()
             if now() - matching_since < SETTLE_SECS:
                 continue
-            refused = await self._rows.screens.type_if_screen_unchanged(self._row_id, data, snapshot)
+            refused = await self._typist.write(data, snapshot)
             if refused is None:
                 # The write may or may not have arrived. If it was Enter, the prompt may have been submitted.
                 status = DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED
@@ -551,13 +512,31 @@ class _TypingAttempt:
                 return snapshot
         raise _TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
 
+    def _was_enter_taken_for_line_break(self, snapshot: TerminalSnapshot) -> bool:
+        is_untouched = snapshot.inputs == self._inputs
+        return is_untouched and leftovers.holds_text_and_line_break(snapshot.screen, self._style, self._text)
+
+    def _has_dialog_replaced_box(self, snapshot: TerminalSnapshot) -> bool:
+        box = input_box.find_input_box(snapshot.screen, self._style)
+        return box is None and dialog.detect_dialog(snapshot.screen) is not None
+
     async def _wait_until_submitted(self) -> None:
         """Wait until the agent starts working or the text leaves its input box. Otherwise abort with `UNKNOWN`."""
-        async for snapshot in _poll_screen_snapshots(self._rows, self._row_id, STALLED_SECS):
+        now = asyncio.get_running_loop().time
+        looked_right_at = now()
+        enters = 1
+        async for snapshot in self._typist.watch_screen(STALLED_SECS):
             if _get_state_reported_by_agent(snapshot, self._agent) in {WORKING, BLOCKED}:
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 return
+            if not self._was_enter_taken_for_line_break(snapshot):
+                looked_right_at = now()
+            elif now() - looked_right_at >= STILL_SECS and enters < MAX_ENTERS:
+                refused = await self._typist.write(_ENTER, snapshot)
+                if not refused:
+                    enters += 1
+                    looked_right_at = now()
         last_read = await self._rows.screens.read_screen(self._row_id)
         if isinstance(last_read, TerminalRequestRefused):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected

@@ -130,7 +130,7 @@ class PromptRouter:
         plugin = self._plugins.get_route_for_pid(session.pid) if session else None
         if plugin:
             if row and (plugin.is_refusing_prompts or _is_exact_only_if_typed(prompt)):
-                return TypingRoute(self._rows, row.id, agent_kind, NO_REPORT, plugin, self._stopping)
+                return TypingRoute(self._rows, row.id, agent_kind, NO_REPORT, plugin, self._stopping, prompt)
             return plugin
         folder = self._find_unexpected_conversation_folder(agent) if prompt.first_task else ""
         if folder:
@@ -171,7 +171,7 @@ class PromptRouter:
         report = agent.evidence.best_status_report
         if session := agent.session:  # only its log tells whether the last turn was interrupted
             report = report._replace(kind=session.report.kind)
-        return TypingRoute(self._rows, row.id, agent_kind, report, stopping=self._stopping)
+        return TypingRoute(self._rows, row.id, agent_kind, report, stopping=self._stopping, prompt=prompt)
 
     def _find_unexpected_conversation_folder(self, agent: AgentView) -> str:
         """Return the folder of an agent's conversation if it is not the one that the user chose, or else ""."""

@@ -1,7 +1,7 @@
 """Reads and answers the dialog on a terminal's screen. An answer goes only to the dialog that the user saw.
 
 The screen must be the same in two reads, and is read again before each key. If a dialog does not fit, the terminal is
-made taller while it is read and answered. Answers to one terminal are serialised, and each waits until the dialog has
+made taller while it is read and answered. Each answer takes the typist's turn, and waits until the dialog has
 changed, so that a key pressed twice never answers the next dialog.
 """
 
@@ -30,12 +30,16 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
     from sot_tui.engine.terminals.row_manager import RowManager
+    from sot_tui.engine.terminals.typist import Typist
 
 REREAD_SECS = 0.15
 """Seconds between the two reads that must be identical: several frames of any agent."""
 
 REDRAW_SECS = 1.5
 """How long to wait for an agent to redraw after a key press or a resize."""
+
+TURN_SECS = 5.0
+"""How long an answer waits for the typist. A prompt or a notice soon gives up its turn when a dialog opens."""
 
 NO_DIALOG = "no number key answers this; answer in its terminal"
 """The error message for a blocked row whose screen shows no recognizable dialog."""
@@ -82,7 +86,8 @@ class TerminalDialogController:
         try:
             if isinstance(client, str):
                 raise RefusedError(f"{DIALOG_CHANGED} ({client})")  # noqa: TRY301
-            offer = await self._type_answer(row.id, client, command)
+            async with _take_turn(rows.screens.get_typist(row.id)):
+                offer = await self._type_answer(row.id, client, command)
         except (CapsuleUnreachable, RefusedError) as error:
             return CommandOutcome.about_agent("", row.label, f": {error.message}", succeeded=False)
         choice = _find_option_index(offer, command.key)
@@ -160,6 +165,22 @@ class TerminalDialogController:
         with suppress(CapsuleUnreachable):  # an answer may end the agent
             while self._clock.monotonic() < deadline and not condition(await _read_dialog_on_agent_screen(client)):  # noqa: ASYNC110  (polls another process)
                 await asyncio.sleep(REREAD_SECS / 3)
+
+
+@asynccontextmanager
+async def _take_turn(typist: Typist) -> AsyncIterator[None]:
+    """Hold the typist's turn, from when the screen is up to date. Raises RefusedError if that takes too long."""
+    try:
+        async with asyncio.timeout(TURN_SECS):
+            await typist.turn.acquire()
+    except TimeoutError:
+        raise RefusedError("something else is being typed there; try again") from None
+    try:
+        if reason := await typist.wait_until_answerable():
+            raise RefusedError(f"{reason}; no answer was given")
+        yield
+    finally:
+        typist.turn.release()
 
 
 def _find_option_index(dialog: ParsedDialog, key: str) -> int | None:

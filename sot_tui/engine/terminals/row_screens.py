@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ from sot_tui.engine.terminals.row import (
     TerminalRequestRefused,
     build_unknown_terminal_refusal,
 )
+from sot_tui.engine.terminals.typist import Typist
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,8 +39,17 @@ class RowScreens:
         self._find = find
         self._clock = clock
 
+    def get_typist(self, key: str) -> Typist:
+        """Return the typist for a terminal's current run. That of a terminal that is gone can type nothing."""
+        managed = self._find(key)
+        if managed is None:
+            return Typist(self, key)
+        if managed.typist is None or managed.typist.run != managed.row.run:
+            managed.typist = Typist(self, managed.row.id, managed.row.run)
+        return managed.typist
+
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
-        """Type bytes into an agent's terminal. With `enter`, press Enter once the screen has stopped changing.
+        """Type bytes as the user does. With `enter`, press Enter once the screen has stopped changing.
 
         See docs/reference/socket.md.
         """
@@ -75,7 +86,9 @@ class RowScreens:
         except CapsuleUnreachable as error:
             return TerminalRequestRefused("capsule_screen_failed", error.message)
 
-    async def type_if_screen_unchanged(self, key: str, data: bytes, snapshot: TerminalSnapshot) -> str | None:
+    async def type_if_screen_unchanged(
+        self, key: str, data: bytes, snapshot: TerminalSnapshot, *, is_revocable: bool = False
+    ) -> str | None:
         """Type bytes into an agent's terminal only if its screen still matches a snapshot.
 
         Returns "" on success, an error message on refusal, or None if the capsule did not respond and the
@@ -85,9 +98,15 @@ class RowScreens:
         if managed is None or managed.row.phase is not TerminalPhase.READY or managed.client is None:
             return "the row is not ready"
         try:
-            return await managed.client.type_if_screen_unchanged(data, snapshot)
+            return await managed.client.type_if_screen_unchanged(data, snapshot, is_revocable=is_revocable)
         except CapsuleUnreachable:
             return None
+
+    async def take_back_text(self, key: str) -> None:
+        managed = self._find(key)
+        if managed is not None and managed.client is not None:
+            with suppress(CapsuleUnreachable):
+                await managed.client.take_back_text()
 
 
 def _build_not_ready_refusal(row: Row) -> TerminalRequestRefused:

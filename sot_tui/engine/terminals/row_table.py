@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleStatus
     from sot_tui.engine.terminals.row import Row
     from sot_tui.engine.terminals.store import TerminalRecordStore
+    from sot_tui.engine.terminals.typist import Typist
 
 
 @dataclass(slots=True)
@@ -33,6 +34,7 @@ class ManagedTerminal:
     environ: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The environment of the last start, reused for a restart after a crash."""
     size: tuple[int, int] | None = None
+    typist: Typist | None = None
 
 
 class RowTable:

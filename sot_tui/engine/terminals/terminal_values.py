@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS, TerminalStatus
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.wake.intake import TAKEN_IN, InputIntake
 
 if TYPE_CHECKING:
     from sot_tui.wake.cells import Cell
@@ -70,10 +71,11 @@ class TerminalSnapshot(NamedTuple):
     queued: int = 0
     """Bytes of input that the agent has not read."""
     inputs: int = 0
-    """The number of inputs so far, excluding those typed to wake the agent."""
+    """The number of inputs so far, excluding the typist's."""
     person_s: float | None = None
     """Seconds since the last such input; None if there was none."""
     signs: TerminalStatus = NO_TERMINAL_STATUS
+    intake: InputIntake = TAKEN_IN
 
 
 class ScrollbackPage(NamedTuple):

@@ -14,6 +14,7 @@ from sot_tui.fleet.checks.current import has_ended_with_question
 from sot_tui.fleet.evidence import NONE, REGISTRY, derive_lasting_state
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.notice_policy import find_stalled_mail
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_with_same_expired_login
 from sot_tui.fleet.values import BETWEEN_TURNS, MAIL, AgentStateWhenSnoozed, Fleet, RegistryLockPhase, State
@@ -39,6 +40,7 @@ class AttentionReason(Enum):
     CRASHED = "it crashed"
     INTERRUPTED = "its turn was cut off"
     UNDELIVERED = "a queued prompt could not be delivered"
+    UNTOLD = "it cannot be told of its unread messages"
     HELD = "its task cannot start"
     STALLED = "its task is not finished, and will not go on by itself"
     FEEDBACK = "its pull request has failed checks or new comments"
@@ -123,8 +125,8 @@ def _follow_phase(agent: AgentView, task: TaskStatus, need: AttentionItem | None
     why = need.why if need else None
     if task.phase is Phase.REJECTED or task.cause is Cause.RESUMING:
         return None
-    if task.phase is Phase.WORKING:  # a limit is news even if it passes, and a stuck prompt stays so
-        return need if why in {AttentionReason.LIMITED, AttentionReason.UNDELIVERED} else None
+    if task.phase is Phase.WORKING:  # a limit is news even if it passes, and a stuck prompt or message stays so
+        return need if why in {AttentionReason.LIMITED, AttentionReason.UNDELIVERED, AttentionReason.UNTOLD} else None
     if task.phase is not Phase.NEEDS_YOU or task.is_users_doing:
         return need
     if task.cause is Cause.LIMIT:  # one need stands for all the agents at a limit
@@ -153,6 +155,8 @@ def _find_need_of_agent(fleet: Fleet, agent: AgentView, now: float) -> Attention
         return AttentionItem(agent, why, status.since)
     if agent.stuck_queue:
         return AttentionItem(agent, AttentionReason.UNDELIVERED, agent.stuck_queue.prompts[0].queued_at)
+    if stall := find_stalled_mail(fleet, agent, now):
+        return AttentionItem(agent, AttentionReason.UNTOLD, stall.since)
     if pull and pull.new_feedback and status.state in BETWEEN_TURNS:
         return AttentionItem(agent, AttentionReason.FEEDBACK, pull.feedback_at or None)
     if state is State.DONE and agent.is_local and agent.has_unseen_result(now):

@@ -6,6 +6,7 @@ from sot_tui.base.clock import format_age, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.notice_policy import find_stalled_mail
 from sot_tui.fleet.status.stopped_agents import (
     is_first_to_hit_usage_limit,
     list_agents_at_same_usage_limit,
@@ -75,10 +76,11 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
 
 
 def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
-    """Return an agent's summary. A limit, an expired login or a stuck prompt comes before what it last said."""
+    """Return an agent's summary. A limit, an expired login or a stuck prompt or message comes before its words."""
     derived = agent.status(now)
     state = derived.state
     queue = agent.stuck_queue
+    stall = find_stalled_mail(fleet, agent, now)
     if state is State.LIMITED:
         return _describe_limit(agent, now) + _describe_others_at_limit(fleet, agent, now)
     if derived.is_logged_out:
@@ -86,9 +88,12 @@ def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
     if fleet.allowed_request_ids and fleet.has_allowed(agent.all_requests):
         return f"Allowed, and waits for a place: {derived.summary}"
     if queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
-        return f"a prompt was not delivered: {queue.wait_reason}" if queue.wait_reason else queue.pause_reason
+        summary = f"a prompt was not delivered: {queue.wait_reason}" if queue.wait_reason else queue.pause_reason
+        return f"{summary} · a message waits too" if stall else summary
     if queue and state is State.INTERRUPTED and queue.pause_reason.startswith("held: "):
         return queue.pause_reason
+    if stall:
+        return f"a message waits: {stall.reason}"
     return _describe_phase(fleet, agent, now) or derived.summary
 
 

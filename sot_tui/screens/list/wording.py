@@ -138,6 +138,8 @@ def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     # The first branch that applies decides. If none does, the text is the summary of the agent's status.
     if line.why is AttentionReason.UNDELIVERED or (state is State.ERROR and agent.queue.continuation):
         text = "A prompt was not delivered" if state is State.ENDED else _capitalize_first(text)
+    elif line.why is AttentionReason.UNTOLD:
+        text = _capitalize_first(text)
     elif news:
         # A pull request's news replaces the summary only if it is why the user is needed, or the agent has ended.
         text = news if line.why is AttentionReason.FEEDBACK or state is State.ENDED else text

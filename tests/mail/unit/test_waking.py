@@ -169,7 +169,7 @@ async def test_line_refused_for_newer_mail_is_typed_at_a_later_check(agent):
     agent.mail.deliver("api")
     write = agent.screens.type_if_screen_unchanged
 
-    async def refuse(*_):
+    async def refuse(*_, **__):
         agent.screens.change(box("draft"))
         return "changed"
 

@@ -11,7 +11,7 @@ from sot_tui.agents.report import BLOCKED, IDLE, WORKING, BackgroundTask
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.engine.client import PROMPT_CHARS, EditPrompt, InterruptTurn, SendPrompt, SetPromptQueuePaused
 from sot_tui.engine.limits.hand_over_journal import AgentLaunch, HandOver, HandOverJournal
-from sot_tui.engine.prompts import commands, keyboard, route
+from sot_tui.engine.prompts import commands, escape_key, keyboard, route
 from sot_tui.engine.prompts.dispatcher import GONE_SECS
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.fleet.queue_file import (
@@ -40,8 +40,8 @@ def escapes(monkeypatch):
         return True
 
     pressed = []
-    monkeypatch.setattr(keyboard, "press_escape", press)
-    monkeypatch.setattr(keyboard, "close_usage_limit_dialog", press)
+    monkeypatch.setattr(escape_key, "press_escape", press)
+    monkeypatch.setattr(escape_key, "close_usage_limit_dialog", press)
     return pressed
 
 

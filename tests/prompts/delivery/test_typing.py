@@ -7,8 +7,9 @@ import pytest
 from sot_tui.agents.prompts.attachments import ExpandedPrompt
 from sot_tui.agents.report import BLOCKED, IDLE, NO_REPORT, REPORT, WORKING, StatusReport
 from sot_tui.agents.terminal_status import TerminalStatus
-from sot_tui.engine.prompts import keyboard, route
+from sot_tui.engine.prompts import escape_key, keyboard, route
 from sot_tui.engine.prompts.route import DeliveryStatus, PromptReadiness
+from sot_tui.engine.terminals import typist
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
@@ -19,7 +20,8 @@ from tests.support.definitions import KnowsBuiltInAgents
 pytestmark = [
     pytest.mark.guard,
     pytest.mark.usefixtures("simulation"),
-    pytest.mark.shorten(keyboard, POLL_SECS=0.15, STALLED_SECS=3.0, MENU_SECS=1.0, START_SECS=2.0, QUEUE_LIMIT=400),
+    pytest.mark.shorten(typist, POLL_SECS=0.15),
+    pytest.mark.shorten(keyboard, STALLED_SECS=3.0, MENU_SECS=1.0, START_SECS=2.0, QUEUE_LIMIT=400),
 ]
 
 DELIVERED, NOT_NOW, FAILED, UNKNOWN = DeliveryStatus
@@ -63,6 +65,7 @@ class Terminal(KnowsBuiltInAgents):
         self._refusals = refusals or {}
         self._writes = 0
         self.typed = []
+        self.typist = typist.Typist(self, "api")
         self.change(first)
 
     def change(self, change):
@@ -72,6 +75,12 @@ class Terminal(KnowsBuiltInAgents):
         if later := self._state.pop("later", None):
             asyncio.get_running_loop().call_later(1, self.change, later)
 
+    def get_typist(self, _row):
+        return self.typist
+
+    async def take_back_text(self, _row):
+        pass
+
     def get_capsule_client(self, _row):
         return self.client
 
@@ -80,7 +89,7 @@ class Terminal(KnowsBuiltInAgents):
             return TerminalRequestRefused("ended", "it has ended")
         return TerminalSnapshot(self._emulator.snapshot(0), "", 0, False)._replace(**self._state)
 
-    async def type_if_screen_unchanged(self, _row, data, _snapshot):
+    async def type_if_screen_unchanged(self, _row, data, _snapshot, **_):
         if not data:
             return ""
         self._writes += 1
@@ -90,7 +99,7 @@ class Terminal(KnowsBuiltInAgents):
         self.change(self._changes.pop(0) if self._changes else {})
         return ""
 
-    async def paste(self, text):
+    async def paste(self, text, **_):
         if refusal := await self.type_if_screen_unchanged("", text.encode(), None):
             return refusal
         if not self.typed:
@@ -218,7 +227,7 @@ async def test_enter_picks_no_other_entry_if_a_command_opens_a_menu(changes, sta
 @pytest.mark.parametrize("enters", [0, 1])
 @pytest.mark.parametrize("is_menu", [True, False])
 async def test_enter_is_not_pressed_if_the_commands_menu_or_text_changes_just_before(enters, is_menu):
-    async def change_instead(row, data, snapshot):
+    async def change_instead(row, data, snapshot, **_):
         if data == b"\r" and terminal.typed.count(ENTER) == enters:
             terminal.type_if_screen_unchanged = write
             terminal.change(gemini("/chat", "clear") if is_menu else gemini("/other", "" if enters else "chat"))
@@ -287,14 +296,14 @@ async def test_paste_that_stays_in_the_input_box_after_enter_does_not_count_as_s
 )
 async def test_esc_for_a_limit_dialog_is_pressed_once_and_only_there(state, typed):
     terminal = Terminal(state)
-    await keyboard.close_usage_limit_dialog(terminal, "api")
+    await escape_key.close_usage_limit_dialog(terminal, "api")
     assert terminal.typed == typed
 
 
 @pytest.mark.parametrize(("below", "count"), [("", 1), ("esc again to interrupt", 2)])
 async def test_esc_that_stops_a_turn_is_repeated_only_if_the_agent_asks(below, count):
     terminal = Terminal(box(), box(below=below), refusals={1: "changed"})
-    assert (await keyboard.press_escape(terminal, "api"), terminal.typed) == (True, [ESC] * count)
+    assert (await escape_key.press_escape(terminal, "api"), terminal.typed) == (True, [ESC] * count)
 
 
 async def test_stopping_engine_begins_to_type_nothing():

@@ -165,9 +165,10 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
     await terminal.start_agent()
     type_on = terminal.rows.screens.type_if_screen_unchanged
 
-    async def then_a_key(*arguments):
-        refused = await type_on(*arguments)
+    async def then_a_key(*arguments, **options):
+        refused = await type_on(*arguments, **options)
         if not refused:
+            await terminal.wait_for_text("hello")
             await terminal.press(b" ")
         return refused
 

@@ -10,12 +10,13 @@ from __future__ import annotations
 
 import fcntl
 import os
+import select
 import signal
 import stat
 import struct
 import sys
 import termios
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from ptyprocess import PtyProcess
@@ -25,7 +26,7 @@ from sot_tui.base.process_backends import procfs
 from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
 READ_BYTES = 1 << 16
 """Maximum bytes per `read`. A terminal returns about 4,000 bytes per system call."""
@@ -37,6 +38,8 @@ _STOP_SIGNALS = ((HANGUP_SECS, signal.SIGHUP), (TERM_SECS, signal.SIGTERM), (KIL
 
 _REPLIES_LIMIT = 1 << 12
 """Replies to terminal queries are dropped above this much pending input, so they cannot fill the input buffer."""
+_KERNEL_BUFFER_BYTES = 4095
+"""The most input that Linux hands out in one read."""
 _IUTF8 = 0x4000
 """The termios flag IUTF8 (Linux and macOS): erase removes a whole character. Python's `termios` lacks it."""
 _TIOCGPTPEER = 0x5441
@@ -83,6 +86,9 @@ class AgentProcess:
         self.pending_input = bytearray()
         """Input that has not been written to the terminal yet."""
         self._signals = list(_STOP_SIGNALS)
+        self._last_input = b""
+        self._raw_mode_job: int | None = None
+        """The last foreground job that was given input while it read single keys."""
         os.set_blocking(self.fd, False)
 
     def read_available_output(self, *, once: bool = False) -> bytes | None:
@@ -110,13 +116,56 @@ class AgentProcess:
         """
         count_bytes = bytes(4)
         if self.exit_status is None:
-            with suppress(OSError):
-                peer_fd = self._open_agent_side_of_pty()
-                try:
-                    count_bytes = fcntl.ioctl(peer_fd, termios.FIONREAD, count_bytes)
-                finally:
-                    os.close(peer_fd)
+            with suppress(OSError), self._agent_side_of_pty() as peer_fd:
+                # The kernel passes input on in the background. A poll makes it finish, so that the count is complete.
+                poller = select.poll()
+                poller.register(peer_fd, select.POLLIN)
+                poller.poll(0)
+                count_bytes = fcntl.ioctl(peer_fd, termios.FIONREAD, count_bytes)
         return len(self.pending_input) + int.from_bytes(count_bytes, sys.byteorder)
+
+    def is_reading_terminal(self) -> bool:
+        """Return False if the foreground job is suspended, or has gone back from single keys to whole lines.
+
+        Agents do the latter while an editor is open. The kernel then keeps typed text, but does not count it as unread.
+        """
+        try:
+            job = os.tcgetpgrp(self.fd)
+            has_left_raw_mode = job == self._raw_mode_job and not self._is_in_raw_mode()
+        except (OSError, ValueError, termios.error):
+            return False
+        return not has_left_raw_mode and not processes.is_stopped_by_signal(job)
+
+    def _is_in_raw_mode(self) -> bool:
+        local_flags = termios.tcgetattr(self.fd)[3]
+        return not local_flags & termios.ICANON
+
+    def take_back_input(self, data: bytes) -> bool:
+        """Remove `data` from the terminal if it is the last input, and all of it is unread. Return whether it was.
+
+        It must fit into one read, because the agent could read between two.
+        """
+        if data != self._last_input or self.pending_input or len(data) > _KERNEL_BUFFER_BYTES:
+            return False
+        if self.unread_input_byte_count != len(data):
+            return False
+        try:
+            with self._agent_side_of_pty() as peer_fd:
+                unread = os.read(peer_fd, len(data))
+        except OSError:
+            return False
+        if len(unread) < len(data):  # the agent has just begun to read, so it must get the rest
+            self.queue_input(unread)
+            return False
+        return True
+
+    @contextmanager
+    def _agent_side_of_pty(self) -> Iterator[int]:
+        peer_fd = self._open_agent_side_of_pty()
+        try:
+            yield peer_fd
+        finally:
+            os.close(peer_fd)
 
     def _open_agent_side_of_pty(self) -> int:
         """Open the agent's end of the terminal and return the descriptor. Raises OSError."""
@@ -132,6 +181,11 @@ class AgentProcess:
         """Queue all of the input, or none if the buffer is full or the agent has exited. Return True if queued."""
         if self.exit_status is not None or len(self.pending_input) + len(data) > QUEUE_LIMIT:
             return False
+        with suppress(OSError, ValueError, termios.error):
+            if self._is_in_raw_mode():
+                self._raw_mode_job = os.tcgetpgrp(self.fd)
+        if data:
+            self._last_input = data
         self.pending_input += data
         self.flush_input()
         return True

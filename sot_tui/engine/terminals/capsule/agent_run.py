@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.capsule.foreground import ForegroundJobTracker
+from sot_tui.engine.terminals.capsule.input_watch import InputWatch
 from sot_tui.engine.terminals.resume.agent_watch import PermissionModeRecorder, SuspendedAgentResumer
 
 if TYPE_CHECKING:
@@ -49,6 +50,7 @@ class AgentRun:
         self.recording = recording
         self.record = record
         self.foreground = ForegroundJobTracker(clock, child, record.argv)
+        self.input_watch = InputWatch(clock, child)
         self.suspend_guard = SuspendedAgentResumer(child)
         self._modes = PermissionModeRecorder(run_writer.disk, run_writer.row)
         self.size = size
@@ -60,7 +62,7 @@ class AgentRun:
         self.last_error = ""
         """The last unexpected exception in the capsule's own code."""
         self.inputs = 0
-        """The number of inputs so far, excluding those typed to wake the agent."""
+        """The number of inputs so far, excluding the typist's."""
         self._typed_at: float | None = None
         self._emulator_errors = 0
         self._run_writer = run_writer
@@ -174,6 +176,7 @@ class AgentRun:
         elif data:
             self._is_ready = True
             self._quiet_since = now
+            self.input_watch.record_output()
             is_deferred = unseen and self.emulation.try_to_defer_output(data, now)
             self.recording.record_output(data, later=is_deferred)
             self.foreground.record_terminal_activity()

@@ -20,6 +20,7 @@ from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
 from sot_tui.wake import passthrough
+from sot_tui.wake.intake import InputIntake
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -153,6 +154,7 @@ class CapsuleClient:
                 status = terminal_status.terminal_status_from_json(first["signs"])
             else:  # an older capsule
                 status = terminal_status.terminal_status_from_screen(screen.status, screen.title)
+            intake = first.get("intake", {})
             return TerminalSnapshot(
                 screen=screen,
                 phase=str(first["phase"]),
@@ -162,6 +164,7 @@ class CapsuleClient:
                 inputs=int(first.get("inputs", 0)),
                 person_s=None if user_idle_s is None else float(user_idle_s),
                 signs=status,
+                intake=InputIntake(**{name: intake[name] for name in InputIntake._fields if name in intake}),
             )
         except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
@@ -227,17 +230,17 @@ class CapsuleClient:
         """Send a mouse event. Return an error message, or "" on success."""
         return await self._send_command("mouse", **capsule_protocol.encode_mouse(mouse))
 
-    async def paste(self, text: str) -> str:
+    async def paste(self, text: str, *, by_user: bool = True) -> str:
         """Paste text of any length as fast as the agent reads it. Return an error message, or "" on success."""
         if len(text) <= PASTE_CHARS:
-            return await self._send_command("paste", text=text)
+            return await self._send_command("paste", text=text, by_user=by_user)
         part = "first"
         offset = 0
         while offset < len(text):
             end = min(offset + PASTE_CHARS, len(text))
             if text[end - 1 : end + 1] == "\r\n":  # do not split CRLF into two line breaks
                 end += 1
-            error = await self._send_paste_part("last" if end == len(text) else part, text[offset:end])
+            error = await self._send_paste_part("last" if end == len(text) else part, text[offset:end], by_user=by_user)
             if error:
                 if offset:  # the paste was begun, so the capsule must close it
                     await self._send_command("paste", part="drop", text="")
@@ -247,12 +250,12 @@ class CapsuleClient:
             offset = end
         return ""
 
-    async def _send_paste_part(self, part: str, text: str) -> str:
+    async def _send_paste_part(self, part: str, text: str, *, by_user: bool) -> str:
         """Send one part of a paste, retrying while the input buffer is full. Return an error message or ""."""
         clock = asyncio.get_running_loop().time
         deadline = clock() + PASTE_WAIT_SECS
         while True:
-            response = (await self._send_request("paste", part=part, text=text))[0]
+            response = (await self._send_request("paste", part=part, text=text, by_user=by_user))[0]
             if response.get("code") != "input_refused" or clock() > deadline:
                 return str(response.get("error", ""))
             await asyncio.sleep(PASTE_PAUSE_SECS)
@@ -264,16 +267,22 @@ class CapsuleClient:
             return error
         return await self._send_command("type", data_b64=base64.b64encode(data).decode())
 
-    async def type_if_screen_unchanged(self, data: bytes, snapshot: TerminalSnapshot) -> str:
+    async def type_if_screen_unchanged(
+        self, data: bytes, snapshot: TerminalSnapshot, *, is_revocable: bool = False
+    ) -> str:
         """Send bytes only if the screen and input are unchanged since a snapshot. Return an error message or "".
 
         The capsule checks this immediately before writing, which avoids a race between reading the screen
-        and typing.
+        and typing. Revocable bytes are taken back if they are still unread when the user types.
         """
         encoded = base64.b64encode(data).decode()
         return await self._send_command(
-            "type", data_b64=encoded, revision=snapshot.screen.revision, inputs=snapshot.inputs
+            "type", data_b64=encoded, revision=snapshot.screen.revision, inputs=snapshot.inputs, revocable=is_revocable
         )
+
+    async def take_back_text(self) -> None:
+        """Remove the last revocable bytes if they are unread. The next snapshot tells whether they were."""
+        await self._send_command("take_back")
 
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
         """Resize the terminal. Return an error message, or "" on success."""

@@ -58,13 +58,15 @@ class CapsuleRequestRefused(Exception):
 
 
 class _PasteInProgress(NamedTuple):
-    """A large paste that a client is sending in several requests. Other input is refused until it is complete."""
+    """A large paste that a client is sending in several requests. No other input may get into it."""
 
     viewer: CapsuleClientConnection
     end: bytes
     """The end marker to send, even if the program changes its paste mode in the meantime."""
     until: float
     """The monotonic time at which the paste is abandoned."""
+    by_user: bool
+    """If not, it is the typist's, and the user's next key ends it."""
 
 
 class CapsuleRequestHandler:
@@ -89,6 +91,7 @@ class CapsuleRequestHandler:
             "mouse": self._handle_mouse,
             "paste": self._handle_paste,
             "type": self._handle_raw_input,
+            "take_back": self._handle_take_back,
             "resize": self._handle_resize,
             "end": self._handle_stop,
         }
@@ -224,12 +227,14 @@ class CapsuleRequestHandler:
         screen = run.get_screen_snapshot()
         viewer.seen = screen.revision
         viewer.waits = viewer.watches
+        unread_bytes = run.child.unread_input_byte_count
         response: dict[str, object] = {
             **encode_screen_metadata(screen),
             "phase": run.lifecycle_phase,
             "lag": run.emulation.lag,
             "synchronizing": run.is_mid_frame(),
-            "queued": run.child.unread_input_byte_count,
+            "queued": unread_bytes,
+            "intake": run.input_watch.read_intake(screen, unread_bytes)._asdict(),
             "inputs": run.inputs,
             "person_s": run.seconds_since_user_input,
             "signs": run.foreground.signs,
@@ -263,10 +268,8 @@ class CapsuleRequestHandler:
 
     def _handle_mouse(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         mouse = capsule_protocol.decode_mouse(message)
-        yield self._queue_agent_input(
-            keys.encode_mouse(mouse, extract_input_modes(self._run.get_screen_snapshot())),
-            by_user=mouse.what == "press",
-        )
+        data = keys.encode_mouse(mouse, extract_input_modes(self._run.get_screen_snapshot()))
+        yield self._queue_agent_input(data) if mouse.what == "press" else self._write_to_agent(data)
 
     def _handle_paste(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         part = capsule_protocol.get_string(message, "part", "whole")
@@ -276,12 +279,13 @@ class CapsuleRequestHandler:
                 "a paste is whole, or the first, the next or the last part of one, or dropped"
             )
         modes = extract_input_modes(self._run.get_screen_snapshot())
+        by_user = message.get("by_user") is not False
         if part == "whole":
-            yield self._queue_agent_input(keys.encode_paste(text, modes))
+            yield self._queue_agent_input(keys.encode_paste(text, modes), by_user=by_user)
         elif part == "first":
             begin, end = keys.get_bracketed_paste_markers(modes)
-            response = self._queue_agent_input(begin + keys.sanitize_paste(text))
-            self._pasting = _PasteInProgress(viewer, end, self._run.clock.monotonic() + PASTE_TIMEOUT_SECS)
+            response = self._queue_agent_input(begin + keys.sanitize_paste(text), by_user=by_user)
+            self._pasting = _PasteInProgress(viewer, end, self._run.clock.monotonic() + PASTE_TIMEOUT_SECS, by_user)
             yield response
         else:
             yield self._continue_paste(viewer, part, text)
@@ -295,8 +299,9 @@ class CapsuleRequestHandler:
         if part == "drop":
             self._pending_paste_end += pasting.end
             return {"accepted": True, "queued": len(self._run.child.pending_input)}
+        data = keys.sanitize_paste(text) + (pasting.end if part == "last" else b"")
         try:
-            response = self._queue_agent_input(keys.sanitize_paste(text) + (pasting.end if part == "last" else b""))
+            response = self._queue_agent_input(data, by_user=pasting.by_user)
         except CapsuleRequestRefused:
             # A refused part may be sent again, so the paste stays open.
             self._pasting = pasting
@@ -315,7 +320,7 @@ class CapsuleRequestHandler:
         if "revision" not in message:
             yield self._queue_agent_input(data)
             return
-        # Conditional input, used to wake an agent: type only if the screen still matches the client's snapshot.
+        # The typist's input is conditional: type only if the screen still matches the client's snapshot.
         revision, inputs = (capsule_protocol.get_int(message, name, 0, 1 << 53) for name in ("revision", "inputs"))
         if (
             self._pasting is not None
@@ -323,9 +328,40 @@ class CapsuleRequestHandler:
             or not self._run.is_unchanged_since_snapshot(revision, inputs)
         ):
             raise CapsuleRequestRefused("moved", "its screen is another one now; nothing was typed")
-        yield self._queue_agent_input(data, by_user=False)
+        is_revocable = message.get("revocable") is True
+        if is_revocable:  # it begins a text, and the agent can have left its terminal without a change on the screen
+            intake = self._run.input_watch.read_intake(self._run.get_screen_snapshot(), unread_bytes=0)
+            if intake.obstacle:
+                raise CapsuleRequestRefused("moved", intake.obstacle)
+        yield self._queue_agent_input(data, by_user=False, is_revocable=is_revocable)
 
-    def _queue_agent_input(self, data: bytes, *, by_user: bool = True) -> dict[str, object]:
+    def _handle_take_back(
+        self, _viewer: CapsuleClientConnection, _message: dict[str, Any]
+    ) -> Iterator[dict[str, object]]:
+        self._run.input_watch.take_back()
+        yield {}
+
+    def _queue_agent_input(self, data: bytes, *, by_user: bool = True, is_revocable: bool = False) -> dict[str, object]:
+        """Write input that may change the agent's input box, and keep track of it."""
+        run = self._run
+        if not data:
+            return self._write_to_agent(data)
+        if by_user:
+            self._make_way_for_user()
+        response = self._write_to_agent(data)
+        run.input_watch.record_input(data, run.get_screen_snapshot(), by_user=by_user, is_revocable=is_revocable)
+        if by_user:
+            run.record_user_input()
+        return response
+
+    def _make_way_for_user(self) -> None:
+        """Take back the typist's unread text, and end its long paste."""
+        self._run.input_watch.take_back()
+        if self._pasting is not None and not self._pasting.by_user:
+            self._pending_paste_end += self._pasting.end
+            self._pasting = None
+
+    def _write_to_agent(self, data: bytes) -> dict[str, object]:
         run = self._run
         if run.child.exit_status is not None:
             raise CapsuleRequestRefused("ended", "its agent has ended; nothing was typed", accepted=False, queued=0)
@@ -339,8 +375,6 @@ class CapsuleRequestHandler:
         if run.child.queue_input(self._pending_paste_end + data):
             self._pending_paste_end = b""
             run.suspend_guard.schedule_sigcont_on_ctrl_z(data, run.clock.monotonic())
-            if by_user and data:
-                run.record_user_input()
         else:
             message = "its agent does not read what is typed; nothing was typed"
             if len(data) > capsule_protocol.QUEUE_LIMIT:

@@ -66,6 +66,9 @@ class Child:
         self.typed += data
         return True
 
+    def is_reading_terminal(self):
+        return True
+
     def resize(self, *size):
         self.sizes.append(size)
 

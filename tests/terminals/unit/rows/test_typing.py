@@ -34,13 +34,15 @@ class Terminal:
         self.row = Row("ws-1", "shop", "shop", "/", 1, phase=phase)
         self.client = self
         self.clock = JumpingClock()
-        self.screens = list(screens)
+        self.shown = list(screens)
         self.after_key = after_key
         self.tall = tall
         self.error = error
         self.state = {"lag": 0, "synchronizing": False, **state}
         self.typed = []
         self.lines = 24
+        self.typist = None
+        self.screens = RowScreens(lambda _: self, self.clock)
 
     def find_terminal(self, key):
         return self.row if key == "shop" else None
@@ -50,12 +52,12 @@ class Terminal:
 
     async def fetch_screen_snapshot(self):
         self.clock.advance(0.1)
-        screen = self.screens.pop(0) if self.screens[1:] else self.screens[0]
+        screen = self.shown.pop(0) if self.shown[1:] else self.shown[0]
         return TerminalSnapshot(self.tall if self.tall and self.lines > 24 else screen, "ready", **self.state)
 
     async def fetch_terminal_status(self):
         self.clock.advance(2e-4)
-        revision = self.screens.pop(0) if self.screens else 0
+        revision = self.shown.pop(0) if self.shown else 0
         return SimpleNamespace(cols=80, lines=self.lines, sized_by="", revision=revision)
 
     async def resize(self, _columns, lines, _who):
@@ -64,14 +66,14 @@ class Terminal:
     async def send_keys(self, keys):
         if not self.error:
             self.typed += (key.name for key in keys)
-            self.screens = list(self.after_key)
+            self.shown = list(self.after_key)
             self.tall = None
         return self.error
 
-    async def send_raw_input(self, data, *_):
+    async def send_raw_input(self, data, *_, **__):
         if data in self.state:
             return self.state[data]()
-        self.typed.append((data, len(self.screens)))
+        self.typed.append((data, len(self.shown)))
         return ""
 
     type_if_screen_unchanged = send_raw_input
@@ -96,10 +98,10 @@ def screens_are_dialogs(monkeypatch):
         ([OTHER], {}, "1", "", "too late"),
         ([OTHER], {}, "0", "", "too late"),
         ([ASKED._replace(lines=(*ASKED.lines, "And rm?"))], {}, "1", "", "too late"),
-        ([OTHER, ASKED, OTHER], {}, "1", "", "too late"),
-        ([CUT, CUT, CUT, CUT], {}, "1", "", "does not show all"),
-        ([CUT, CUT, CUT, CUT], {"tall": ASKED}, "0", "escape", "Answered “Esc”"),
-        ([CUT, CUT, CUT, CUT], {"tall": ASKED}, "1", "1", "Answered “Yes”"),
+        ([OTHER, OTHER, ASKED, OTHER], {}, "1", "", "too late"),
+        ([CUT] * 5, {}, "1", "", "does not show all"),
+        ([CUT] * 5, {"tall": ASKED}, "0", "escape", "Answered “Esc”"),
+        ([CUT] * 5, {"tall": ASKED}, "1", "1", "Answered “Yes”"),
         ([MENU], {"after_key": [MENU._replace(focused=1)]}, "2", "down enter", "Answered “No”"),
         ([MENU], {"after_key": [MENU]}, "2", "down", "did not follow"),
         ([MENU], {"after_key": [MENU._replace(focused=1, body=OTHER.body)]}, "2", "down", "did not follow"),

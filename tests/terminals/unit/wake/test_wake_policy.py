@@ -342,7 +342,7 @@ def test_enter_stays_pending_if_the_line_is_not_seen_alone(seen: TerminalObserva
     typist = _typed()
     assert isinstance(typist.choose_next_step(seen, 2.0), WaitAndRecheckStep)
     assert isinstance(
-        typist.choose_next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), 4.5), EndWakeAttemptStep
+        typist.choose_next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), 11.5), EndWakeAttemptStep
     )
     assert typist.enter_pending
 

@@ -1,0 +1,174 @@
+"""Finds the idle agents that will not learn of their mail unless the user acts, and publishes the reasons.
+
+An obstacle counts unless it is known to pass: a turn, a task's hold, a notice that is still to come another way, or the
+user's own writing. It has to last for `STALL_SECS`, during which one obstacle may replace another.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import abilities
+from sot_tui.agents.channels import mail_signals
+from sot_tui.agents.sessions.session import INTERRUPTED
+from sot_tui.caller import announced_mail
+from sot_tui.engine.mail import waking
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.editors import has_editor_open
+from sot_tui.fleet import notice_policy
+from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
+from sot_tui.fleet.lifecycle.waits import NO_PLACE
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import LOADING
+from sot_tui.fleet.values import MailNoticeFailure
+from sot_tui.wake import input_box, intake, leftovers, policy, prompt
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.agents.sessions.session import Session
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.engine.terminals.services import TerminalServices
+    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+    from sot_tui.fleet.agent_view import AgentView
+
+TICK_SECS = 2.0
+STALL_SECS = 35.0
+"""Short enough that the user is told within a minute, although a first attempt to wake can take fifteen seconds."""
+USER_PRESENT_SECS = 10.0
+"""For this long after a key, whatever the terminal shows is taken to be the user's doing."""
+
+NOTICE_IN_BOX = "the notice is stuck in its input box; send or delete it there"
+FOREIGN_TEXT = "its input box shows text that you did not type"
+NOTICE_IGNORED = "it has not taken the notice; give it a prompt"
+AFTER_INTERRUPT = "after an interrupt it takes no notice; give it a prompt"
+NO_CHANNEL = "it cannot be told while it is idle; give it a prompt"
+
+_PASSING = (policy.WORKING, policy.STOP_HOOK, input_box.WORKING, LOADING)
+"""The beginnings of the wake's reasons that end by themselves."""
+_DRAFTS = frozenset({input_box.DRAFT, prompt.DRAFT, prompt.PASTED, prompt.SCROLLED, prompt.CURSOR_ELSEWHERE})
+_PLAIN_WORDS = {
+    policy.SCREEN_CHANGING: "its screen does not stop changing",
+    policy.UNREAD_KEYS: intake.NOT_READING,
+    policy.DIALOG_OPEN: input_box.DIALOG,
+    policy.VIM: "nothing is typed in vim mode; give it a prompt",
+    prompt.NO_BOX: input_box.NO_BOX,
+    prompt.NO_GLYPH: input_box.NO_BOX,
+    prompt.TOO_NARROW: "its terminal is too narrow for the notice",
+    waking.NOTICE_GONE: "the notice was not sent; give it a prompt",
+}
+"""The list's wording for those reasons that `screen` and `explain` give in short."""
+
+
+class StalledMailWatch:
+    """The service that keeps `Fleet.stalled_mail`."""
+
+    def __init__(self, core: EngineCore, terminals: TerminalServices) -> None:
+        self._core = core
+        self._clock = core.home.clock
+        self._terminals = terminals
+        self._obstructed_since: dict[str, float] = {}
+        """Monotonic times, by address."""
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        changed = asyncio.Event()
+        with self._core.listening(changed.set):
+            while True:
+                changed.clear()
+                await self._publish_stalls()
+                mark_healthy()
+                await asyncio.sleep(TICK_SECS)
+                if not any(mail.unread for mail in self._core.fleet.mail.values()):
+                    await changed.wait()
+
+    async def _publish_stalls(self) -> None:
+        now = self._clock.now()
+        obstructed_since = {}
+        stalls = {}
+        for agent in get_roster(self._core.fleet):
+            reason = await self._find_obstacle(agent) if notice_policy.is_idle_with_mail(agent, now) else None
+            if reason is None:
+                continue
+            since = self._obstructed_since.get(agent.address, self._clock.monotonic())
+            obstructed_since[agent.address] = since
+            lasted = self._clock.monotonic() - since
+            if lasted >= await self._choose_patience(agent):
+                earlier = self._core.fleet.stalled_mail.get(agent.address)
+                stalls[agent.address] = MailNoticeFailure(reason, earlier.since if earlier else now)
+        self._obstructed_since = obstructed_since
+        if stalls != self._core.fleet.stalled_mail:
+            self._core.update_fleet(stalled_mail=stalls)
+
+    async def _choose_patience(self, agent: AgentView) -> float:
+        """Return how long an obstacle may last. One to typing passes if the agent is then told directly."""
+        session = agent.session
+        if session and session.channel and notice_policy.is_notified_by_typed_prompt(agent):
+            will_be_told = await self._terminals.wake_pool.run(self._awaits_direct_notice, agent.address, session)
+            if will_be_told:
+                return notice_policy.FALLBACK_AFTER_SECS + STALL_SECS
+        return STALL_SECS
+
+    def _awaits_direct_notice(self, address: str, session: Session) -> bool:
+        signal_file = mail_signals.get_mail_signal_file(self._core.home, self._core.environ, session.id)
+        in_turn = signal_file.has_flag_file(mail_signals.TURN)
+        can_start_turn = notice_policy.can_notification_start_turn(session, in_turn=in_turn)
+        return can_start_turn and self._has_unannounced_mail(address, session)
+
+    def _has_unannounced_mail(self, address: str, session: Session) -> bool:
+        return announced_mail.count_unread_if_not_yet_notified(self._core.home, address, session.id) is not None
+
+    async def _find_obstacle(self, agent: AgentView) -> str | None:
+        """Return what keeps an idle agent from being told. None if it was told, or if the obstacle is known to pass."""
+        fleet = self._core.fleet
+        failure = fleet.mail_notice_failures.get(agent.address)
+        if explain_why_mail_must_wait(fleet, agent, self._clock.now()) or (failure and failure.reason == NO_PLACE):
+            return None
+        if notice_policy.is_notified_by_typed_prompt(agent):
+            return await self._find_obstacle_to_typing(agent, failure.reason) if failure else None
+        session = agent.session
+        if session and not await self._terminals.wake_pool.run(self._has_unannounced_mail, agent.address, session):
+            return None
+        if session and session.channel:
+            return AFTER_INTERRUPT if session.report.kind == INTERRUPTED else NOTICE_IGNORED
+        limit = abilities.explain_limit(await self._get_definition(agent)) if agent.row else None
+        return f"it {limit}" if limit else NO_CHANNEL
+
+    async def _get_definition(self, agent: AgentView) -> AgentDefinition:
+        return (await self._terminals.wait_for_rows()).get_definition(agent.kind)
+
+    async def _find_obstacle_to_typing(self, agent: AgentView, reason: str) -> str | None:
+        """Judge the `reason` for which the wake last gave up."""
+        if reason.startswith(_PASSING):
+            return None
+        client = (await self._terminals.wait_for_rows()).get_capsule_client(agent.workspace_id)
+        if client is None:
+            return reason
+        try:
+            snapshot = await client.fetch_screen_snapshot()
+            obstacle = _judge_screen(snapshot, await self._get_definition(agent), reason)
+            if obstacle and _has_user_typed_last(snapshot):
+                capsule = await client.fetch_terminal_status()
+                if await self._terminals.wake_pool.run(has_editor_open, capsule.pid):
+                    return None
+        except CapsuleUnreachable as error:
+            return error.message
+        return obstacle
+
+
+def _judge_screen(snapshot: TerminalSnapshot, definition: AgentDefinition, reason: str) -> str | None:
+    """Return the obstacle in the user's words, or None if it is the user's own writing."""
+    if snapshot.person_s is not None and snapshot.person_s < USER_PRESENT_SECS:
+        return None
+    if snapshot.queued or not snapshot.intake.is_reading:
+        return intake.NOT_READING
+    if leftovers.shows_notice(snapshot.screen, prompt.get_wake_style(definition)):
+        return NOTICE_IN_BOX
+    if reason in _DRAFTS:
+        return None if _has_user_typed_last(snapshot) else FOREIGN_TEXT
+    return snapshot.intake.obstacle or _PLAIN_WORDS.get(reason, reason)
+
+
+def _has_user_typed_last(snapshot: TerminalSnapshot) -> bool:
+    return snapshot.inputs > 0 and not snapshot.intake.is_ours
