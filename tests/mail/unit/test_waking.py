@@ -16,8 +16,9 @@ from sot_tui.comm import inbox
 from sot_tui.engine.client import YesNoUnknown
 from sot_tui.engine.mail import waking
 from sot_tui.engine.terminals.row import Row, TerminalPhase
+from sot_tui.wake.intake import NOT_SHOWN, InputIntake
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.prompts.delivery.test_typing import CLOSED, ENTER, Terminal, box
+from tests.prompts.delivery.test_typing import CLOSED, ENTER, SHOWN, UNSHOWN, Terminal, box, gemini
 from tests.prompts.prompt_scene import SESSION
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH
@@ -231,3 +232,26 @@ async def test_reason_for_a_failed_wake_is_shown_and_logged(agent, monkeypatch):
     Path(paths.tui_state_folder(os.environ)).parent.touch()
     await agent.service._save_reasons_for_not_waking()
     assert ("its wake failed" in agent.log[0], len(agent.log)) == (True, 2)
+
+
+async def test_notice_waits_for_the_typists_turn_and_for_the_last_input_to_be_shown(agent):
+    async with agent.screens.typist.turn:
+        assert (await agent.check(), agent.reason) == ([], waking.TYPIST_BUSY)
+    agent.screens.change(UNSHOWN)
+    assert (await agent.check(), agent.reason) == ([], NOT_SHOWN)
+    agent.screens.change(SHOWN)
+    assert await agent.check() == WOKEN
+
+
+@pytest.mark.parametrize(("is_ours", "typed"), [(True, [ENTER]), (False, [])])
+async def test_notice_with_a_line_break_is_sent_only_if_that_came_from_our_enter(agent, is_ours, typed):
+    agent.rows = [replace(ROW, agent="gemini")]
+    agent.screens = Terminal(gemini(f"{WAKE_LINE}\r\n   ") | {"intake": InputIntake(is_ours=is_ours)}, gemini())
+    assert await agent.check() == typed
+
+
+async def test_notice_that_vanished_unsent_stays_a_reason(agent):
+    agent.screens = Terminal(box(), {})
+    for _ in range(3):
+        await agent.check()
+    assert agent.reason == waking.NOTICE_GONE

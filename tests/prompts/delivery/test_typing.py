@@ -13,6 +13,7 @@ from sot_tui.engine.terminals import typist
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+from sot_tui.wake.intake import InputIntake
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.prompts.prompt_scene import ScriptedRoute, make_prompt
 from tests.support.definitions import KnowsBuiltInAgents
@@ -30,6 +31,8 @@ ENTER = "\r"
 ESC = "\x1b"
 HELLO = "<hello >"
 CLOSED = {"closed": True}
+SHOWN = {"intake": InputIntake()}
+UNSHOWN = {"intake": InputIntake(is_shown=False)}
 AT_SHELL = {"signs": TerminalStatus(at_prompt=True)}
 LIMIT = (
     f"{RULE}\r\n What do you want to do?\r\n\r\n ❯ 1. Stop and wait for limit to reset\r\n   2. Upgrade\r\n\r\n"
@@ -125,6 +128,8 @@ class Terminal(KnowsBuiltInAgents):
         box() | {"lag": 1},
         box() | {"synchronizing": True},
         box() | {"queued": 1},
+        box() | UNSHOWN,
+        box() | {"intake": InputIntake(is_reading=False)},
         {"screen": box()["screen"] + "\x1b[?2004l"},
         box() | reports("") | {"later": {"screen": LIMIT}},
     ],
@@ -313,3 +318,39 @@ async def test_stopping_engine_begins_to_type_nothing():
     result = await keyboard.type_prompt(terminal, "api", "claude", "hello", stopping)
     assert result.status is NOT_NOW
     assert terminal.typed == []
+
+
+async def test_prompt_waits_for_the_typists_turn_and_an_interrupt_does_not():
+    async def type_input(_row, data, **_):
+        terminal.typed.append(data.decode())
+
+    terminal = Terminal(box(), box("hello "), box())
+    terminal.type_input = type_input
+    async with terminal.typist.turn:
+        typing = asyncio.create_task(terminal.prompt())
+        await asyncio.sleep(30)
+        assert await escape_key.press_escape(terminal, "api")
+    assert (await typing, terminal.typed) == (DELIVERED, [ESC, HELLO, ENTER])
+
+
+async def test_prompt_is_sent_once_a_late_agent_has_drawn_it():
+    terminal = Terminal(box(), UNSHOWN, box())
+    asyncio.get_running_loop().call_later(40, terminal.change, box("hello ") | SHOWN)
+    assert (await terminal.prompt(), terminal.typed) == (DELIVERED, [HELLO, ENTER])
+
+
+@pytest.mark.parametrize(("inputs", "status", "enters"), [(3, DELIVERED, 1), (4, NOT_NOW, 0)])
+async def test_leftover_prompt_gets_only_enter_unless_the_user_has_typed_since(inputs, status, enters):
+    terminal = Terminal(box(), {}, box())
+    assert await terminal.prompt() is FAILED
+    terminal.change(box("hello ") | {"inputs": inputs})
+    obstacle = await keyboard.explain_why_prompt_must_wait(terminal, "api", "claude", make_prompt("hello"))
+    assert bool(obstacle) is (status is NOT_NOW)
+    assert await terminal.prompt("another") is NOT_NOW
+    assert (await terminal.prompt(), terminal.typed) == (status, [HELLO] + [ENTER] * enters)
+
+
+@pytest.mark.parametrize(("inputs", "status", "enters"), [(3, DELIVERED, 2), (4, UNKNOWN, 1)])
+async def test_enter_that_became_a_line_break_is_repeated_unless_the_user_has_typed(inputs, status, enters):
+    terminal = Terminal(gemini(), gemini("hello "), gemini("hello \r\n   ") | {"inputs": inputs}, gemini())
+    assert (await terminal.prompt(agent="gemini"), terminal.typed.count(ENTER)) == (status, enters)

@@ -352,3 +352,11 @@ def test_client_that_stops_reading_is_dropped_and_nothing_piles_up(server):
     assert (len(server.read(slow)), server.read(other)) == (1 << 18, b"")
     server.tick(capsule_server.STALL_SECS)
     assert (server.read(slow), server.read(stalled)) == (b"", None)
+
+
+def test_users_key_ends_the_typists_long_paste_instead_of_waiting(host):
+    engine = host.connect(ENGINE)
+    assert host.ask("paste", engine, part="first", text="long", by_user=False) == ""
+    assert host.type(b"x") == ""
+    assert host.ask("paste", engine, part="last", text="rest", by_user=False) == "no_paste"
+    assert host.child.typed == PASTE_START + b"long" + PASTE_END + b"x"

@@ -5,18 +5,20 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.engine.command_types.answers import AnswerDialog
-from sot_tui.engine.terminals import dialogs
+from sot_tui.engine.terminals import dialogs, typist
 from sot_tui.engine.terminals.capsule import capsule_client
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog
+from sot_tui.wake.intake import InputIntake
 from tests.support.fake_system import JumpingClock
 
 pytestmark = [
     pytest.mark.guard,
     pytest.mark.shorten(dialogs, REREAD_SECS=0),
+    pytest.mark.shorten(typist, KEY_SECS=0),
     pytest.mark.shorten(capsule_client, STILL_SECS=0.0006),
 ]
 
@@ -93,6 +95,8 @@ def screens_are_dialogs(monkeypatch):
         ([ASKED], {"phase": TerminalPhase.ENDING}, "1", "", "not ready"),
         ([ASKED], {"lag": 1}, "1", "", "still changing"),
         ([ASKED], {"synchronizing": True}, "1", "", "still changing"),
+        ([ASKED], {"queued": 1}, "1", "", "not reading"),
+        ([ASKED], {"intake": InputIntake(is_shown=False, silent_secs=3)}, "1", "", "has not shown"),
         ([ASKED], {"error": "input is full"}, "1", "", "input is full"),
         ([None], {}, "1", "", "too late"),
         ([OTHER], {}, "1", "", "too late"),

@@ -1,0 +1,37 @@
+"""A screen is believed only once it shows the last input, or the agent has had its time to draw."""
+
+import pytest
+
+from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS, SILENT_SECS, InputEcho
+from sot_tui.wake.terminal import TerminalEmulator
+
+UP = b"\x1b[A"
+
+
+@pytest.mark.parametrize(
+    ("events", "doubted_secs"),
+    [
+        ([b"pears"], SILENT_SECS),
+        ([b"\x1b[200~pears\r\x1b[201~"], SILENT_SECS),
+        ([b"pears", UP], SILENT_SECS),
+        ([b"pears", "> "], DRAW_SECS),
+        (["> plums", b"\r", b"pears", "> "], DRAW_SECS),
+        ([b"pears", b"\r"], DRAW_SECS),
+        ([UP], KEY_SECS),
+        ([b"pears", "> pe"], 0),
+        ([b"pears", b"\x15", "> "], 0),
+        ([b"p", "> p", b"\x7f", "> "], 0),
+        (["Run it? ", b"y", "> "], 0),
+    ],
+)
+def test_screen_is_doubted_until_it_shows_the_input(events, doubted_secs):
+    """Bytes are typed, and strings are drawn."""
+    terminal = TerminalEmulator(40, 3)
+    echo = InputEcho()
+    for event in ("> ", *events):
+        if isinstance(event, bytes):
+            echo = echo.after_input(event, terminal.snapshot(0), 0, is_ours=False)
+        else:
+            terminal.feed(f"\r\x1b[K{event}".encode(), 0)
+            echo = echo._replace(is_silent=False)
+    assert next(secs for secs in range(999) if echo.is_shown(terminal.snapshot(0), secs)) == doubted_secs
