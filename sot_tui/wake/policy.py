@@ -233,8 +233,7 @@ def read_box_state(observation: TerminalObservation, definition: AgentDefinition
     if definition.has_protocol_screen or not observation.intake.is_ours or state.reason != DRAFT:
         return state
     style = prompt.get_wake_style(definition)
-    screen = observation.screen
-    if leftovers.shows_notice(screen, style) and leftovers.holds_text_and_line_break(screen, style, prompt.WAKE_LINE):
+    if leftovers.holds_text_and_line_break(observation.screen, style, prompt.WAKE_LINE):
         return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {prompt.WAKE_LINE}", state.box)
     return state
 

@@ -126,7 +126,7 @@ class StalledMailWatch:
         if explain_why_mail_must_wait(fleet, agent, self._clock.now()) or (failure and failure.reason == NO_PLACE):
             return None
         if notice_policy.is_notified_by_typed_prompt(agent):
-            return await self._find_obstacle_to_typing(agent, failure.reason) if failure else None
+            return await self._find_obstacle_to_typing(agent, failure.reason if failure else None)
         session = agent.session
         if session and not await self._terminals.wake_pool.run(self._has_unannounced_mail, agent.address, session):
             return None
@@ -138,9 +138,9 @@ class StalledMailWatch:
     async def _get_definition(self, agent: AgentView) -> AgentDefinition:
         return (await self._terminals.wait_for_rows()).get_definition(agent.kind)
 
-    async def _find_obstacle_to_typing(self, agent: AgentView, reason: str) -> str | None:
-        """Judge the `reason` for which the wake last gave up."""
-        if reason.startswith(_PASSING):
+    async def _find_obstacle_to_typing(self, agent: AgentView, reason: str | None) -> str | None:
+        """Judge the `reason` for which the wake last gave up. Without one, the wake takes its notice to be sent."""
+        if reason and reason.startswith(_PASSING):
             return None
         client = (await self._terminals.wait_for_rows()).get_capsule_client(agent.workspace_id)
         if client is None:
@@ -157,14 +157,16 @@ class StalledMailWatch:
         return obstacle
 
 
-def _judge_screen(snapshot: TerminalSnapshot, definition: AgentDefinition, reason: str) -> str | None:
+def _judge_screen(snapshot: TerminalSnapshot, definition: AgentDefinition, reason: str | None) -> str | None:
     """Return the obstacle in the user's words, or None if it is the user's own writing."""
     if snapshot.person_s is not None and snapshot.person_s < USER_PRESENT_SECS:
         return None
-    if snapshot.queued or not snapshot.intake.is_reading:
+    if reason and (snapshot.queued or not snapshot.intake.is_reading):
         return intake.NOT_READING
     if leftovers.shows_notice(snapshot.screen, prompt.get_wake_style(definition)):
         return NOTICE_IN_BOX
+    if reason is None:
+        return None
     if reason in _DRAFTS:
         return None if _has_user_typed_last(snapshot) else FOREIGN_TEXT
     return snapshot.intake.obstacle or _PLAIN_WORDS.get(reason, reason)

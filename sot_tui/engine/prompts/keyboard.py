@@ -285,6 +285,7 @@ class _TypingAttempt:
         self._style = style
         self._text = pastes.sanitize_prompt("".join(prompt.texts))
         self._pieces = pastes.plan_pastes(prompt, style)
+        self._image_count = len(prompt.images)
         self._last_image = ""
         """The label under which the input box shows the image that was pasted last."""
         self._before: ScreenSnapshot
@@ -307,7 +308,7 @@ class _TypingAttempt:
         if names := pastes.list_slash_command_name_and_alias(self._text, self._style):
             await self._submit_slash_command(names)
         else:
-            if not any(piece.is_image for piece in self._pieces):  # the same text may come with other images
+            if not self._image_count:  # the same text may come with other images
                 self._typist.remember_text(self._text, self._inputs)
             await self._write_when_screen_matches(_ENTER, self._input_box_has_prompt)
         notify_test_of_race_point("typing.entered")
@@ -478,7 +479,7 @@ class _TypingAttempt:
         return input_box.read_selected_menu_entry(snapshot.screen, self._style, self._before)
 
     def _input_box_has_prompt(self, snapshot: TerminalSnapshot) -> bool:
-        return input_box.input_box_contains_only(snapshot.screen, self._style, self._text)
+        return input_box.input_box_contains_only(snapshot.screen, self._style, self._text, images=self._image_count)
 
     async def _write_when_screen_matches(
         self, data: bytes, condition: Callable[[TerminalSnapshot], bool]

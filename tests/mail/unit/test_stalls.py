@@ -30,7 +30,7 @@ class Scene(PromptScene):
         terminal = Terminal(screen)
         terminal.fetch_terminal_status = lambda: asyncio.sleep(0, SimpleNamespace(pid=1 << 30))
         self.terminals.get_capsule_client = terminal.get_capsule_client
-        self.core.update_fleet(mail_notice_failures={"api": MailNoticeFailure(reason, EPOCH)})
+        self.core.update_fleet(mail_notice_failures={"api": MailNoticeFailure(reason, EPOCH)} if reason else {})
 
     async def find_stall_after(self, secs):
         await asyncio.sleep(secs)
@@ -60,6 +60,8 @@ async def scene(simulation, mail):
         (prompt.DRAFT, box("a new hint") | {"intake": InputIntake(is_ours=True)}, stalls.FOREIGN_TEXT),
         (NOT_READING, box() | AWAY, NOT_READING),
         (f"{policy.WORKING} (title)", box(), ""),
+        (None, box(), ""),
+        (None, box(f"{prompt.WAKE_LINE}\r\n  "), stalls.NOTICE_IN_BOX),
         (NO_PLACE, box(), ""),
         ("its wake failed", box(), "its wake failed"),
     ],

@@ -81,6 +81,7 @@ def day(request, machine, set_up, monkeypatch):
     day = Day(machine, set_up(request.param), request.param)
     day.first_task()
     day.reply_with("[sot-comm]", "sot-tui poll" if day.agent == "codex" else "comm-poll.sh")
+    day.reply_with("New sot-comm mail", "comm-poll.sh")  # what a Stop hook says
     return day
 
 
