@@ -45,6 +45,7 @@ async def scene(simulation, mail):
     mail.deliver("api")
     entry = RegistryEntry("api", host="box", workspace_id="api", last_seen=format_timestamp(EPOCH))
     scene.core.update_fleet(registry_entries={"api": entry}, mail={"api": InboxSummary(unread=1)})
+    scene.refuse_wake(None, box())
     scene.core.start_service(stalls.StalledMailWatch(scene.core, scene.services))
     return scene
 
