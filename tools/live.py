@@ -17,17 +17,8 @@ from pathlib import Path
 
 from sot_tui.agents import catalog
 from sot_tui.agents.definition import AgentDefinition
+from sot_tui.agents.releases.versions import TESTED
 
-KNOWN = {
-    "claude": "2.1.358",
-    "codex": "0.177.3",
-    "gemini": "0.72.0",
-    "copilot": "1.0.102",
-    "opencode": "2.2.5",
-    "pi": "1.11.0",
-    "qwen": "0.24.4",
-}
-"""The versions with which the tests last passed."""
 AGENTS = catalog.BUILT_IN | {"qwen": AgentDefinition("qwen", "Qwen Code", "qwen", package="@qwen-code/qwen-code")}
 MIN_NODE_VERSION = 22
 NTFY_PACKAGE = "ntfy>=2.16"
@@ -38,10 +29,10 @@ def main(arguments: list[str]) -> int:
     """Return pytest's exit code, or 1 if a pinned agent is unavailable."""
     pinned = "--pinned" in arguments
     folder = Path(sys.prefix, "agents-pinned" if pinned else "agents-newest")
-    agents = [AGENTS[key] for key in KNOWN if not pinned or AGENTS[key] in catalog.PROTOCOL_AGENTS]
+    agents = [AGENTS[key] for key in TESTED if not pinned or AGENTS[key] in catalog.PROTOCOL_AGENTS]
     if shutil.which("npm"):
         _remove_older_packages(folder, agents)
-        packages = [f"{agent.package}@{KNOWN[agent.key] if pinned else 'latest'}" for agent in agents]
+        packages = [f"{agent.package}@{TESTED[agent.key] if pinned else 'latest'}" for agent in agents]
         subprocess.run(
             ["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--prefix", folder, *packages],
             check=False,
@@ -54,7 +45,7 @@ def main(arguments: list[str]) -> int:
     os.environ["PATH"] = f"{folder}/node_modules/.bin:{os.environ['PATH']}"
     for agent in agents:
         version = _read_version(agent.program)
-        known = KNOWN[agent.key]
+        known = TESTED[agent.key]
         remark = "" if version == known else f": NOT KNOWN, the tests last passed with {known}"
         print(
             f"{agent.name} {version}{remark}" if version else f"{agent.name}: NOT INSTALLED, so not tested", flush=True

@@ -13,6 +13,7 @@ from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.sessions.session_watch import create_session_watcher
+from sot_tui.engine.terminals.services import TerminalServices
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -31,6 +32,7 @@ async def refresh_fleet(core: EngineCore, changed_folders: Collection[str]) -> N
     await core.get(MessageFolderScanner).scan_now()
     with suppress(TimeoutError, RefusedError):  # each service reports its own failure
         async with asyncio.timeout(PATIENCE_SECS):
+            await core.get(TerminalServices).apply_edited_definitions()
             await core.get(PullRequestPoller).publish_cached_statuses()
             await core.get(create_session_watcher).rescan_and_wait()
             await checks.wait_for_stored_results()

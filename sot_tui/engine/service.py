@@ -52,6 +52,7 @@ from sot_tui.engine.reviews import commands as git_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup, priority
 from sot_tui.engine.terminals import commands as row_commands
+from sot_tui.engine.terminals.recognition import service as recognition
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns import on_change, turn_numbers
 from sot_tui.fleet import snoozes
@@ -95,6 +96,7 @@ FEATURES = (
     prompt_completions,
     prompt_intake,
     pull_request_commands,
+    recognition,
     row_commands,
     stay_awake,
     task_mail,

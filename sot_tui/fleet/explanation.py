@@ -18,6 +18,8 @@ from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_pro
 from sot_tui.fleet.values import MAIL, Fleet, InboxSummary, MailCountStatus, MailNoticeFailure, State
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
 
@@ -68,10 +70,16 @@ class StateExplanationLine(NamedTuple):
     text: str
 
 
+def lines_as_json(lines: Iterable[StateExplanationLine]) -> list[dict[str, str]]:
+    return [{"label": line.label, "text": line.text} for line in lines]
+
+
 def explain_agent_state(fleet: Fleet, agent: AgentView, now: float) -> tuple[StateExplanationLine, ...]:
     """Explain an agent's state, followed by details such as its liveness, mail, usage and location."""
     lines = [StateExplanationLine("why", _explain_state(agent, now))]
     lines += _explain_phase_and_need(fleet, agent, now)
+    if warning := fleet.format_warnings.get(agent.id):
+        lines.append(StateExplanationLine("warning", warning.text))
     if agent.is_registered:
         lines.append(StateExplanationLine("live", _describe_liveness(agent, now)))
         lines.append(StateExplanationLine("mail", _describe_mail(agent.mail, ended=has_session_ended(agent, now))))

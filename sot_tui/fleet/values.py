@@ -202,6 +202,13 @@ class RowSnapshot(NamedTuple):
         return self.started_at is not None and self.started_at > moment
 
 
+class FormatWarning(NamedTuple):
+    """Tells the user that we do not understand an agent's screen or log, with its version and the tested one."""
+
+    text: str
+    is_about_log: bool = False
+
+
 class Continuation(NamedTuple):
     """Marks a queued "continue" for a stopped turn. It lapses if the agent goes on without it."""
 
@@ -602,6 +609,8 @@ class Fleet(NamedTuple):
     last_turn_number: int = 0
     reviewed_stops: tuple[str, ...] | None = None
     """The temporary stops for which the engine has decided whether to queue a "continue". None if nothing decides."""
+    format_warnings: Mapping[str, FormatWarning] = MappingProxyType({})
+    """By `AgentView.id`."""
 
     @property
     def has_task_records(self) -> bool:

@@ -15,6 +15,7 @@ from sot_tui.setup import probes
 from sot_tui.setup.doctor import (
     access_checks,
     daemon_checks,
+    format_checks,
     home_checks,
     hook_checks,
     machine_checks,
@@ -58,6 +59,7 @@ CHECKS = (
     machine_checks.check_snooze_file_and_orphaned_data,
     machine_checks.check_crash_log,
     hook_checks.check_hooks_and_plugins_of_agents,
+    format_checks.check_screens_and_logs,
     project_checks.check_project,
     notifier_checks.check_notifications,
     terminal_checks.check_terminal,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.base import options
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import ExitCode, RefusedError
@@ -9,9 +11,11 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import as_json, explanation, labels
+from sot_tui.fleet.reading.format_warnings import add_log_warnings
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.screen_reasons import fetch_screen_reasons
 from sot_tui.verbs.worktree.changes import add_git_status_to_agents_json
 
 if TYPE_CHECKING:
@@ -20,7 +24,7 @@ if TYPE_CHECKING:
 
 USAGE = """\
 Examples:
-  sot-tui explain @Docs-mac           show the evidence for an agent's status
+  sot-tui explain @Docs-mac           show the evidence for an agent's status, and what matches on its screen
   sot-tui explain @Docs-mac --json    the same as JSON (docs/reference/json.md)
   sot-tui explain shop-4f             for an agent that has not joined, use its listed name or its ID
 
@@ -44,24 +48,24 @@ def main(argv: list[str]) -> int:
         agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0], first=True)
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}; nothing was explained")
+    fleet = add_log_warnings(fleet, home, os.environ)
+    matches = fetch_screen_reasons(home, fleet.host, agent)
     now = home.clock.now()
     if args.has_option("--json"):
         document = as_json.serialize_agent(fleet, agent, now, fleet_snapshot.read_user_given_agent_names(home))
         add_git_status_to_agents_json(home, [document])
-        print_json({**document, "reasons": _reasons_as_json(fleet, agent, now)})
+        document["reasons"] = explanation.lines_as_json(explanation.explain_agent_state(fleet, agent, now))
+        document["matches"] = explanation.lines_as_json(matches)
+        print_json(document)
     else:
-        write_stdout(_format_explanation(fleet, agent, now))
+        write_stdout(_format_explanation(fleet, agent, matches, now))
     return ExitCode.OK
 
 
-def _reasons_as_json(fleet: Fleet, agent: AgentView, now: float) -> list[dict[str, str]]:
-    return [
-        {"label": reason.label, "text": reason.text} for reason in explanation.explain_agent_state(fleet, agent, now)
-    ]
-
-
-def _format_explanation(fleet: Fleet, agent: AgentView, now: float) -> str:
-    """Format the agent's status line, followed by one line for each reason."""
+def _format_explanation(
+    fleet: Fleet, agent: AgentView, matches: list[explanation.StateExplanationLine], now: float
+) -> str:
+    """Format the agent's status line, followed by one line for each reason and each match on its screen."""
     status = build_display_status(fleet, agent, now)
     age = "" if status.since is None else format_age(now - status.since)
     name = agent.mention if agent.is_registered else labels.display_name(fleet, agent)
@@ -70,6 +74,7 @@ def _format_explanation(fleet: Fleet, agent: AgentView, now: float) -> str:
         (explanation.translate_explain_label_for_display(label), text)
         for label, text in explanation.explain_agent_state(fleet, agent, now)
     ]
+    reasons += matches
     width = max(len(label) for label, _ in reasons)
     lines += [f"  {label:<{width}}  {text}" for label, text in reasons]
     return "".join(sanitize_line(line) + "\n" for line in lines)

@@ -20,15 +20,16 @@ if TYPE_CHECKING:
 
     from sot_tui.wake.replay import RecordedEvent
 
+AGENT_FIELD = "sot_agent"
+"""Our addition to the header: the key of the recorded agent."""
+
 _VALID_SIZES = range(1, 1001)
 _MAX_SECS = 1e12
 
 
 def parse_asciicast(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
     """Return the columns, lines and events of an asciinema recording. Raises ValueError if it is invalid."""
-    if text_encoding.detect_encoding(data) == "UTF-8":
-        data = data.rstrip(bytes(range(0x80, 0x100)))  # it may be truncated in the middle of a character
-    values = _parse_json_values(text_encoding.decode_text(data))
+    values = _parse_json_values(_decode(data))
     location, header = next(values, ("", None))
     if not isinstance(header, dict):
         raise ValueError("it does not start with an asciinema header")  # noqa: TRY004  (a bad file, not a bad argument)
@@ -43,6 +44,19 @@ def parse_asciicast(data: bytes) -> tuple[int, int, list[RecordedEvent]]:
     raw_events = _convert_v1_frames(header) if version == 1 else values
     # Only format 2 counts from the start. The others give the time since the previous event.
     return columns, lines, list(_parse_events(raw_events, relative=version != 2))
+
+
+def read_agent_key(data: bytes) -> str | None:
+    """Return the agent that a valid recording names. Only those of `sot-tui record` name one."""
+    _, header = next(_parse_json_values(_decode(data)))
+    key = header.get(AGENT_FIELD)
+    return key if isinstance(key, str) and key else None
+
+
+def _decode(data: bytes) -> str:
+    if text_encoding.detect_encoding(data) == "UTF-8":
+        data = data.rstrip(bytes(range(0x80, 0x100)))  # it may be truncated in the middle of a character
+    return text_encoding.decode_text(data)
 
 
 def _parse_json_values(text: str) -> Iterator[tuple[str, Any]]:

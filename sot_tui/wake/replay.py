@@ -10,8 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import catalog, input_boxes, terminal_status
-from sot_tui.agents.report import NO_REPORT
+from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.fleet import evidence
 from sot_tui.wake import dialog, policy, prompt
 from sot_tui.wake.prompt import InputBoxAvailability, InputBoxState
@@ -19,7 +18,9 @@ from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping
+
+    from sot_tui.agents.definition import AgentDefinition
 
 
 RecordedEvent = tuple[float, str, str]
@@ -32,7 +33,17 @@ _TERMINAL_REPLY = re.compile(r"(?:\x1b\[[?>]?[\d;]*[cnRuy$]+|\x1b[\]P_][^\x07\x1
 _ANY_AGENT = terminal_status.ANY_AGENT._replace(
     progress=tuple(pair for table in catalog.BUILT_IN.values() for pair in table.progress)
 )
-"""Settings that fit any agent, since a recording does not name its program."""
+"""Settings that fit any agent, for a recording that does not name one."""
+
+
+class RecordedAgent(NamedTuple):
+    """Which agent a recording shows, and the definitions by which it may be judged."""
+
+    key: str | None = None
+    definitions: Mapping[str, AgentDefinition] = catalog.BUILT_IN
+
+
+UNKNOWN_AGENT = RecordedAgent()
 
 
 class ReplaySnapshot(NamedTuple):
@@ -47,16 +58,19 @@ class ReplaySnapshot(NamedTuple):
     """What the wake policy would do if there were unread mail."""
     verdict: evidence.DerivedAgentState
     """The state that the agent list would show for a row that has not joined."""
+    definition: AgentDefinition
+    signs: terminal_status.TerminalStatus
 
 
 class RecordingPlayer:
     """Plays a recording event by event, and can be inspected at any time between events."""
 
-    def __init__(self, columns: int, lines: int) -> None:
+    def __init__(self, columns: int, lines: int, agent: RecordedAgent = UNKNOWN_AGENT) -> None:
         self._terminal = TerminalEmulator(columns, lines)
         self._stillness = policy.ScreenStillnessTracker()
         self._last_key_at: float | None = None
-        self._table = catalog.DEFAULT
+        self._agent = agent
+        self._definition = agent.definitions[agent.key or catalog.DEFAULT.key]
         self._signs = terminal_status.NO_TERMINAL_STATUS
         self._answered_at = float("-inf")
         """When the agent last reported that it had stopped waiting for an answer."""
@@ -74,14 +88,20 @@ class RecordingPlayer:
                     and not terminal_status.terminal_status_to_status_report(self._signs).is_blocked
                 ):
                     self._answered_at = at
-                # A recording does not name its program, but a status report may.
-                self._table = catalog.find_agent_by_app_name(self._signs.report.app) or self._table
+                self._identify_agent_by_report()
         elif kind == "r":
             columns, _, lines = data.partition("x")
             self._terminal.resize(int(columns), int(lines))
         elif kind == "i" and not _TERMINAL_REPLY.fullmatch(data):
             self._last_key_at = at
-        self._stillness = self._stillness.observe_screen(self._terminal.snapshot(at), at)
+        self._stillness = self._stillness.observe_screen(self._terminal.snapshot(at), at, self._definition)
+
+    def _identify_agent_by_report(self) -> None:
+        """A status report names the program of an unnamed recording, and the one that a mere wrapper runs."""
+        if self._agent.key and abilities.takes_prompts(self._definition):
+            return
+        if reporting := catalog.find_agent_by_app_name(self._signs.report.app):
+            self._definition = self._agent.definitions[reporting.key]
 
     def snapshot_at(self, at: float) -> ReplaySnapshot:
         """Return the screen at time `at` of the recording, and what was detected on it.
@@ -89,21 +109,28 @@ class RecordingPlayer:
         That is the state of the input box, any open dialog, and whether a new-mail notice could be typed.
         """
         screen = self._terminal.snapshot(at)
-        self._stillness = self._stillness.observe_screen(screen, at)
-        report = terminal_status.terminal_status_to_status_report(self._signs, _ANY_AGENT)
+        definition = self._definition
+        self._stillness = self._stillness.observe_screen(screen, at, definition)
+        report = terminal_status.terminal_status_to_status_report(
+            self._signs, definition if self._agent.key else _ANY_AGENT
+        )
         waiting = dialog.detect_dialog(screen)
         user_idle_s = None if self._last_key_at is None else at - self._last_key_at
         observation = policy.TerminalObservation(
             screen, synchronizing=self._terminal.is_in_synchronized_update(at), user_idle_s=user_idle_s, report=report
         )
         decision = policy.decide_wake(
-            observation, policy.AgentStateForWakeDecision(self._table), at - self._stillness.since
+            observation, policy.AgentStateForWakeDecision(definition), at - self._stillness.since
         )
-        is_borderless = input_boxes.STYLES[self._table.key].shape == input_boxes.OPEN
-        prompt_state = prompt.read_codex_input_box_state(screen) if is_borderless else decision.prompt
+        prompt_state = decision.prompt
+        if definition.server and not definition.input:
+            prompt_state = prompt.read_codex_input_box_state(screen)
         # An answered dialog stays on screen for a moment.
         is_just_answered = at - self._answered_at < dialog.RECHECK_SECS
-        screen_report = waiting.to_status_report(at) if waiting and not is_just_answered else NO_REPORT
+        if waiting and not is_just_answered:
+            screen_report = waiting.to_status_report(at)
+        else:
+            screen_report = terminal_status.infer_agent_status_from_screen(read_screen_lines(screen), definition, at)
         return ReplaySnapshot(
             at,
             screen,
@@ -113,12 +140,16 @@ class RecordingPlayer:
             evidence.derive_agent_state(
                 evidence.AgentStateInputs(report=report, screen=screen_report), evidence.Moment(at)
             ),
+            definition,
+            self._signs,
         )
 
 
-def iter_recording_snapshots(columns: int, lines: int, events: Iterable[RecordedEvent]) -> Iterator[ReplaySnapshot]:
+def iter_recording_snapshots(
+    columns: int, lines: int, events: Iterable[RecordedEvent], agent: RecordedAgent = UNKNOWN_AGENT
+) -> Iterator[ReplaySnapshot]:
     """Replay a recording, yielding a snapshot after each event."""
-    replay = RecordingPlayer(columns, lines)
+    replay = RecordingPlayer(columns, lines, agent)
     for event in events:
         replay.feed_event(event)
         yield replay.snapshot_at(event[0])

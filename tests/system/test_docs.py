@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.live import KNOWN
+from sot_tui.agents.releases.versions import TESTED
 
 ROOT = Path(__file__).parents[2]
 PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
@@ -61,7 +61,7 @@ def test_pages_agree_with_the_products_tables() -> None:
 def test_table_names_the_agent_versions_that_the_live_tests_pin() -> None:
     page = (ROOT / "docs/reference/versions.md").read_text(encoding="utf-8").lower()
     tested = dict(re.findall(r"(?m)^\| (\w+)[^|]*\| tested with (\S+)", page))
-    assert {agent: tested.get(agent) for agent in KNOWN} == KNOWN
+    assert {agent: tested.get(agent) for agent in TESTED} == TESTED
 
 
 def test_no_folder_of_code_or_pages_has_more_than_thirty_files() -> None:

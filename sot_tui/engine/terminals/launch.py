@@ -19,11 +19,11 @@ from sot_tui.agents import (
     custom_agents,
     permission_modes,
     poll_command,
-    program_help,
 )
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import own_server
 from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
+from sot_tui.agents.releases import program_help
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError

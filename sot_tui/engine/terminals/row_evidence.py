@@ -112,6 +112,29 @@ class TerminalStateTracker:
         """Wait for the first state of every connected terminal. One that hangs is given up."""
         await asyncio.gather(*(wait_for_event(run.was_read, READ_SECS) for run in self._runs.values()))
 
+    async def apply_edited_definitions(self) -> None:
+        """Read the agents' files, and judge each running agent again whose definition has changed."""
+        if not self._runs:
+            return
+        await self._rows.reload_definitions()
+        rereads = []
+        for row in self._rows.list_rows():
+            run = self._runs.get(row.id)
+            if run is None or row.phase is not TerminalPhase.READY or run.signs is NO_TERMINAL_STATUS:
+                continue
+            if run.definition == (self._find_definition(row, run.signs) or ANY_AGENT):
+                continue
+            if run.outcomes is None:
+                self._start_tracking_outcomes(row, run)
+            self._update_from_terminal_status(row, run, run.signs)
+            self._changed()
+            if _needs_screen_read(row, run):
+                run.was_read.clear()
+                run.needs_read.set()
+                run.urgent.set()
+                rereads.append(wait_for_event(run.was_read, READ_SECS))
+        await asyncio.gather(*rereads)
+
     def get_terminal_states(self) -> tuple[RowSnapshot, ...]:
         """Return a snapshot of the current state of every terminal."""
         rows = self._rows.list_rows()
@@ -194,9 +217,7 @@ class TerminalStateTracker:
         row = self._rows.find_terminal(row_id)
         if row is None:
             return
-        if row.agent not in catalog.BUILT_IN and abilities.takes_task(self._rows.get_definition(row.agent)):
-            finished_at = self.turns.get_unseen_turn_end(row_id)
-            run.outcomes = TurnOutcomes(is_in_turn=self.turns.is_in_turn(row), finished_at=finished_at)
+        self._start_tracking_outcomes(row, run)
         with suppress(CapsuleUnreachable):
             sends_signals = await capsule.subscribe_to_status(partial(self._update_from_terminal_status, row, run))
             capsule.on_changed(run.needs_read.set)
@@ -223,14 +244,20 @@ class TerminalStateTracker:
                 if not read_again_soon:
                     await wait_for_event(run.urgent, READ_SECS - dialog.RECHECK_SECS)
 
+    def _start_tracking_outcomes(self, row: Row, run: _TrackedAgentProcess) -> None:
+        if row.agent not in catalog.BUILT_IN and abilities.takes_task(self._rows.get_definition(row.agent)):
+            finished_at = self.turns.get_unseen_turn_end(row.id)
+            run.outcomes = TurnOutcomes(is_in_turn=self.turns.is_in_turn(row), finished_at=finished_at)
+
+    def _find_definition(self, row: Row, signs: TerminalStatus) -> AgentDefinition | None:
+        if row.agent == catalog.SHELL.key:
+            return catalog.find_agent_by_program(signs.program, self._rows.definitions)
+        return self._rows.definitions.get(row.agent)
+
     def _update_from_terminal_status(self, row: Row, run: _TrackedAgentProcess, signs: TerminalStatus) -> None:
         """Update an agent's tracked state from the signals that its terminal reported."""
         is_agent = row.agent != catalog.SHELL.key
-        definition = (
-            self._rows.definitions.get(row.agent)
-            if is_agent
-            else catalog.find_agent_by_program(signs.program, self._rows.definitions)
-        )
+        definition = self._find_definition(row, signs)
         report = terminal_status.terminal_status_to_status_report(signs, definition or ANY_AGENT)
         if report.source != REPORT and report.state == run.report.state:  # a spinner in the title is not a change
             report = report._replace(since=run.report.since)

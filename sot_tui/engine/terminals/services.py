@@ -80,6 +80,10 @@ class TerminalServices:
         if self._evidence is not None:
             await self._evidence.wait_until_read()
 
+    async def apply_edited_definitions(self) -> None:
+        if self.rows is not None and self._evidence is not None:
+            await self._evidence.apply_edited_definitions()
+
     def require_rows(self) -> RowManager:
         """Return the manager of the terminals, for a command. Raises EngineUnavailable if it is not running."""
         if self.rows is None:

@@ -13,7 +13,7 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, TypeVar
 
-from sot_tui.agents.transcripts.reading import logs
+from sot_tui.agents.transcripts.reading import format_check, logs
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
     NOTE,
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 SLICE_SECS = 0.04
 """Time budget for one frame. When it runs out, a partial frame is returned."""
 EMPTY_NOTICE = "Nothing has been said yet."
+UNKNOWN_FORMAT_NOTICE = "The conversation cannot be shown, because its log has an unknown format."
 
 _T = TypeVar("_T")
 _Steps = Generator[bool, None, _T]
@@ -293,7 +294,7 @@ class ConversationDocument:
             return (
                 VisibleConversationLines(is_partial=True)
                 if is_partial
-                else self._build_frame_showing_only_notice(EMPTY_NOTICE)
+                else self._build_frame_showing_only_notice(self._explain_lack_of_messages())
             )
         del self._visible[height:]
         lines = tuple(self._render_block(block)[y] for block, y in self._visible)
@@ -305,6 +306,13 @@ class ConversationDocument:
         return VisibleConversationLines(
             lines, self._is_following, answer, self._search_terms, match_line, self._search_state, is_partial
         )
+
+    def _explain_lack_of_messages(self) -> str:
+        transcript = self._transcript
+        is_unknown = transcript.has_unknown_format
+        if transcript.remote_client is None:  # the engine checks only running agents, and only every few seconds
+            is_unknown = format_check.has_unknown_format(transcript.agent, transcript.path)
+        return UNKNOWN_FORMAT_NOTICE if is_unknown else EMPTY_NOTICE
 
     def _build_frame_showing_only_notice(self, text: str) -> VisibleConversationLines:
         state = "No matches" if self._query else ""

@@ -33,6 +33,8 @@ class Transcript(NamedTuple):
     """Lowercase words to highlight."""
     remote_client: EngineClient | None = None
     """The engine that reads the log, if it is on another machine. `path` is then never opened here."""
+    has_unknown_format: bool = False
+    """The engine has found that it does not understand the log."""
 
     @property
     def agent_display_name(self) -> str:
@@ -49,14 +51,19 @@ def transcript_for_agent(dashboard: DashboardState, line: AgentListEntry | None)
     """Return an agent's conversation, or None if it has no log in a supported format."""
     machine = dashboard.get_machine(line)
     session = line.agent.session if line else None
-    if session is None or not session.transcript:
+    if line is None or session is None or not session.transcript:
         return None
     from sot_tui.agents.transcripts.reading import logs  # noqa: PLC0415  (not needed for the first frame)
 
     if not logs.has_transcript_reader(session.agent):
         return None
+    warning = machine.fleet.format_warnings.get(line.agent.id)
     return Transcript(
-        session.agent, session.transcript, session.id, remote_client=get_client_if_machine_is_remote(machine)
+        session.agent,
+        session.transcript,
+        session.id,
+        remote_client=get_client_if_machine_is_remote(machine),
+        has_unknown_format=warning is not None and warning.is_about_log,
     )
 
 

@@ -96,6 +96,8 @@ class AgentPane(Horizontal):
 
         self._divider = show.SanitizedTextWidget(id="divider")
         self._header = show.SanitizedTextWidget(id="card")
+        self._warning = show.SanitizedTextWidget(id="format-warning")
+        """Says that the agent's screen or log is not understood."""
         self._placeholder = show.SanitizedTextWidget(id="known")
         """The text that stands in for a missing terminal."""
         self._bottom_panel = show.SanitizedTextWidget(id="panel")
@@ -123,6 +125,7 @@ class AgentPane(Horizontal):
         yield self._divider
         yield show.NonPaintingContainer(
             self._header,
+            self._warning,
             self._placeholder,
             self.result,
             self.view,
@@ -266,6 +269,7 @@ class AgentPane(Horizontal):
         fleet = self._machine_state.fleet
         now = self._machine_state.now()
         width = max(_MIN_WIDTH, self._header.size.width)
+        self._draw_warning(fleet)
         placed = self._place_question(width)
         self._draw_placeholder(fleet, now, width, placed.shown)
         self._draw_result(width)
@@ -289,7 +293,18 @@ class AgentPane(Horizontal):
     def _count_content_rows(self) -> int:
         """Return how many rows the pane has between its header and its bottom panel."""
         panel_rows = self._bottom_panel.outer_size.height if self._bottom_panel.display else 0
-        return self.size.height - _HEADER_ROWS - panel_rows
+        return self.size.height - self._count_top_rows() - panel_rows
+
+    def _count_top_rows(self) -> int:
+        warning_rows = self._warning.outer_size.height if self._warning.display else 0
+        return _HEADER_ROWS + warning_rows
+
+    def _draw_warning(self, fleet: Fleet) -> None:
+        warning = fleet.format_warnings.get(self._entry.agent.id) if self._entry else None
+        # A terminal in which the user types has the size of the whole pane.
+        self._warning.display = warning is not None and not self.view.is_typing
+        if warning:
+            self._warning.set_content(show.make_sanitized_content(warning.text))
 
     def _draw_placeholder(self, fleet: Fleet, now: float, width: int, shown: ShownQuestionState) -> None:
         """Say why there is nothing to show: no agent is selected, its machine is offline, or it has no terminal."""
@@ -320,7 +335,7 @@ class AgentPane(Horizontal):
     def _draw_result(self, width: int) -> None:
         self.result.display = self.shows_result
         if self._entry and self.shows_result:
-            rows = self.size.height - _HEADER_ROWS
+            rows = self.size.height - self._count_top_rows()
             if self.has_class("beside"):
                 rows -= _PADDING
             self.result.show_result(self._machine_state, self._entry, width - _RESULT_MARGIN_CELLS, rows)

@@ -60,6 +60,7 @@ _AGENT_TITLES = {
     "hooks of": "{} hooks",
     "files of": "{} files",
     "options of": "{} options",
+    "output of": "{}",
     "plugin of": "{} plugin",
     "sandbox of": "{} sandbox",
     "answers to": "{} answers",

@@ -30,7 +30,7 @@ PAGE_ROWS = 20
 RECORD_BYTES = 4 << 20
 """A longer record is skipped. Parsing one can take fifteen times its size."""
 
-_PARSERS: dict[str, Parser] = {
+PARSERS: dict[str, Parser] = {
     claude.TABLE.key: records.parse_claude_record,
     codex.TABLE.key: records.parse_codex_record,
     copilot.TABLE.key: records.parse_copilot_record,
@@ -41,12 +41,12 @@ _PARSERS: dict[str, Parser] = {
 
 def has_transcript_reader(agent: str) -> bool:
     """Return whether this agent's transcript format is supported."""
-    return agent in _PARSERS or agent == opencode.TABLE.key
+    return agent in PARSERS or agent == opencode.TABLE.key
 
 
 def open_transcript(agent: str, path: str, conversation: str) -> TranscriptReader:
     """Return a reader for the transcript of a supported agent. No I/O happens until a page is requested."""
-    return JsonLinesTranscript(path, _PARSERS[agent]) if agent in _PARSERS else OpencodeTranscript(path, conversation)
+    return JsonLinesTranscript(path, PARSERS[agent]) if agent in PARSERS else OpencodeTranscript(path, conversation)
 
 
 @contextmanager
@@ -76,6 +76,15 @@ def find_line_offset(path: str, line: int) -> int:
             offset += len(chunk)
             to_skip -= count
     return offset
+
+
+def read_last_lines(path: str) -> list[bytes]:
+    """Return the whole lines on the last page of a log, without the empty ones."""
+    with _open_regular_file(path) as (descriptor, status):
+        offset = max(0, status.st_size - PAGE_BYTES)
+        lines = os.pread(descriptor, PAGE_BYTES, offset).split(b"\n")
+    first = 1 if offset else 0
+    return [line for line in lines[first:-1] if line.strip()]
 
 
 class JsonLinesTranscript(TranscriptReader):

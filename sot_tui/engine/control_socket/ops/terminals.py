@@ -28,7 +28,9 @@ from sot_tui.engine.control_socket.ops.request import (
     build_terminal_refusal_reply,
 )
 from sot_tui.engine.control_socket.ops.window_ops import identify_command_sender, refuse_unless_peer_is_user
+from sot_tui.engine.terminals.recognition.live_screen import explain_live_screen
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.fleet.explanation import lines_as_json
 from sot_tui.fleet.terminals import agent_kind_in_terminal
 from sot_tui.wake import dialog
 
@@ -244,9 +246,13 @@ async def read_row_screen(context: OpContext, request: OpRequest) -> OpReply:
     terminal = snapshot.screen
     lines = ["".join(cell.data for cell in row).rstrip(" ") for row in terminal.rows]
     cursor = {"row": terminal.cursor_y, "col": terminal.cursor_x}
-    return OpReply(
-        {"runtime": "capsule", "cols": terminal.columns, "rows": terminal.lines, "lines": lines, "cursor": cursor}
-    )
+    reply = {"runtime": "capsule", "cols": terminal.columns, "rows": terminal.lines, "lines": lines, "cursor": cursor}
+    if request.get_bool("explain"):
+        row = context.rows.find_terminal(request.get_string("workspace_id"))
+        shown = context.client.fleet.rows.get(row.id) if row else None
+        matches = await explain_live_screen(context.rows, shown, snapshot, context.environ) if shown else []
+        reply["matches"] = lines_as_json(matches)
+    return OpReply(reply)
 
 
 def build_row_changed_event(action: str, row: Row) -> dict[str, object]:

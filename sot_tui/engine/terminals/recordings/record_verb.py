@@ -18,6 +18,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import options, paths, user_input
 from sot_tui.base.disk import FILE_MODE
 from sot_tui.base.errors import ExitCode, SotError
@@ -27,9 +28,13 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry_json import Registry
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.recordings import screen_verb
+from sot_tui.engine.terminals.store import TerminalRecordStore
+from sot_tui.fleet.reading.current import read_fleet
+from sot_tui.fleet.terminals import agent_kind_in_terminal
+from sot_tui.wake import asciicast
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.wake.replay import RecordedEvent
 
@@ -59,11 +64,12 @@ class RecordingFailed(SotError):
 
 
 class _TerminalRecording(NamedTuple):
-    """A terminal recording: its size and its events."""
+    """A terminal recording: its size, its events, and the key of its agent if that is known."""
 
     columns: int
     lines: int
     events: list[RecordedEvent]
+    agent: str | None
 
 
 def main(argv: list[str]) -> int:
@@ -87,9 +93,12 @@ def main(argv: list[str]) -> int:
     file = user_input.resolve_typed_path(arguments[-1], os.environ)
     if os.path.lexists(file):
         raise RecordingFailed(f"{file} is there already; nothing was recorded")
-    cast = _read_agent_terminal_recording(home, arguments[0]) if is_row else _run_and_record_program(program)
+    cast = _read_agent_terminal_recording(home, arguments[0]) if is_row else _run_and_record_program(home, program)
     words = [*_list_identifying_names(home, os.environ), *extra_words]
-    write_recording(file, cast.columns, cast.lines, anonymise_recording(cast.events, words))
+    agent = cast.agent
+    if agent and any(word.casefold() in agent.casefold() for word in extra_words):  # the user wants this name hidden
+        agent = None
+    write_recording(file, cast.columns, cast.lines, anonymise_recording(cast.events, words), agent)
     sys.stderr.write(f"{file}: {len(cast.events)} events. Read it before you share it.\n")
     return ExitCode.OK
 
@@ -121,10 +130,12 @@ def _get_end_time(events: list[RecordedEvent]) -> float:
     return seconds
 
 
-def write_recording(file: str, columns: int, lines: int, events: list[RecordedEvent]) -> None:
+def write_recording(file: str, columns: int, lines: int, events: list[RecordedEvent], agent: str | None = None) -> None:
     """Write a recording with an end marker to a new file. Fails if the file exists."""
     end = _get_end_time(events)
-    header = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
+    header: dict[str, object] = {"version": 2, "width": columns, "height": lines, "duration": round(end, 3)}
+    if agent:
+        header[asciicast.AGENT_FIELD] = agent
     records = [header, *([round(at, 3), kind, data] for at, kind, data in events), [round(end, 3), "m", "end"]]
     try:
         with open(file, "x", encoding="utf-8", opener=lambda path, flags: os.open(path, flags, FILE_MODE)) as out:
@@ -154,7 +165,7 @@ def _read_agent_terminal_recording(home: CommHome, handle: str) -> _TerminalReco
     handle = handle_spelling.resolve_handle_spelling(home, contents, handle)
     entry = contents.entry(handle) if isinstance(contents, Registry) else None
     row = entry.get("workspace_id") if entry else None
-    if not isinstance(row, str) or not names.is_file_safe_handle(row):
+    if not isinstance(contents, Registry) or not isinstance(row, str) or not names.is_file_safe_handle(row):
         raise RecordingFailed(f"no agent that sot-tui started on this machine is @{handle}; nothing was recorded")
     folder = paths.row_folder(os.environ, row)
     run = run_folder.read_current_run_id(home.disk, folder)
@@ -169,7 +180,27 @@ def _read_agent_terminal_recording(home: CommHome, handle: str) -> _TerminalReco
         sys.stderr.write("note: the recording begins in the middle of the run; its first screen may not be whole\n")
     # The current time on the recording's clock is unknown, but the file's mtime tells how long it has been quiet.
     end = _get_end_time(events)
-    return _TerminalRecording(columns, lines, [*events, (end + _seconds_since_modified(path), "m", "asked")])
+    events.append((end + _seconds_since_modified(path), "m", "asked"))
+    return _TerminalRecording(columns, lines, events, _find_agent_of_terminal(home, contents, row))
+
+
+def _find_agent_of_terminal(home: CommHome, contents: Registry, row_id: str) -> str | None:
+    host = names.get_configured_host_name(os.environ, home.procs)
+    rows, _ = TerminalRecordStore(home, os.environ, host).load()
+    row = next((row for row in rows if row.id == row_id), None)
+    if row is None:
+        return None
+    if row.agent != catalog.SHELL.key:
+        return row.agent
+    # Only the engine knows what the user has started in a shell.
+    fleet = read_fleet(home, os.environ, contents, is_brief=True)
+    return agent_kind_in_terminal(fleet.rows.get(row_id)) or _find_agent_of_command(home, row.command)
+
+
+def _find_agent_of_command(home: CommHome, argv: Sequence[str]) -> str | None:
+    definitions = custom_agents.load_agent_definitions(home.disk, os.environ).tables
+    definition = catalog.find_agent_by_program(catalog.program_name_from_argv(argv), definitions)
+    return definition.key if definition else None
 
 
 def _seconds_since_modified(path: str) -> float:
@@ -178,7 +209,7 @@ def _seconds_since_modified(path: str) -> float:
     return 0.0
 
 
-def _run_and_record_program(argv: list[str]) -> _TerminalRecording:
+def _run_and_record_program(home: CommHome, argv: list[str]) -> _TerminalRecording:
     """Run a program in a terminal of the same size as this one, forward keys to it, and record its input and output."""
     import pexpect  # noqa: PLC0415  (only needed here)
 
@@ -207,4 +238,5 @@ def _run_and_record_program(argv: list[str]) -> _TerminalRecording:
             while True:
                 record_event("o", child.read_nonblocking(65536))
     child.close()
-    return _TerminalRecording(columns, lines, [*events, (time.monotonic() - started, "m", "ended")])
+    events.append((time.monotonic() - started, "m", "ended"))
+    return _TerminalRecording(columns, lines, events, _find_agent_of_command(home, argv))

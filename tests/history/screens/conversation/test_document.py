@@ -80,6 +80,11 @@ def test_new_message_scrolls_the_view_only_if_it_is_at_the_end(path):
     assert shown(document)[-1] == "more news"
 
 
+def test_log_in_an_unknown_format_is_not_called_empty(path):
+    document = opened(path, b'{"kind": "assistant", "words": "hello"}\n')
+    assert "its log has an unknown format" in " ".join(shown(document))
+
+
 def test_view_restarts_when_the_log_is_replaced_or_removed(path):
     document = opened(path, turns(20))
     shown(document)

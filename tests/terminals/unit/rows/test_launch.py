@@ -16,10 +16,10 @@ from sot_tui.agents import (
     conversations,
     custom_agents,
     permission_modes,
-    program_help,
     start_options,
 )
 from sot_tui.agents.installed import AgentUnavailable
+from sot_tui.agents.releases import program_help
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
