@@ -55,6 +55,12 @@ def list_auto_approvable_poll_commands(environ: Mapping[str, str], workspace: st
     return spellings
 
 
+def needs_full_path(line: str, environ: Mapping[str, str], workspace: str) -> bool:
+    """Return whether a line is a poll by name that cannot be approved, although one by the full path can."""
+    allowed = list_auto_approvable_poll_commands(environ, workspace)
+    return line in BY_NAME and bool(allowed) and line not in allowed
+
+
 def list_trusted_programs(environ: Mapping[str, str], workspace: str) -> list[str]:
     """Return those of this program's full path and its name under which the agent cannot put another program."""
     writable = _list_writable_folders(environ, workspace)

@@ -3,7 +3,8 @@
 Codex's sandbox blocks `sot-tui poll`, the command with which an agent reads its mail, and Codex's command line accepts
 neither approval rules nor skills. So the helper approves requests to run that command, unless the user has their own
 rule for it. For a planned task it also approves what `hooks/task_permission.py` allows. In a plan's sandbox it declines
-every other request to leave that sandbox. It answers nothing else.
+every other request to leave that sandbox. Where a short name could lead to another program, it declines that name and
+tells the model the full path. It answers nothing else.
 
 The helper also keeps the server alive. The server is killed when a certain pipe closes (see `own_server`), and npm's
 launcher closes the copy that Codex's terminal client holds. So the helper holds the pipe until that client exits.
@@ -74,6 +75,8 @@ def find_refusal(params: Mapping[str, Any], environ: Mapping[str, str], workspac
         return "your user's rules may ask for approval of it"
     if line in poll_command.list_auto_approvable_poll_commands(environ, workspace):
         return None
+    if poll_command.needs_full_path(line, environ, workspace):
+        return f"{message_verbs.MISNAMED} {program.stable_executable_path(environ)}"
     if os.path.basename(shell) not in _SHELL_NAMES and has_quoted_backslash(line):
         return "this shell may read its backslash as an escape"
     if program.NAME not in line and line != poll_command.SCRIPT:
@@ -156,7 +159,7 @@ class _CodexHelperClient:
             self._server.send(id=request_id, result={"decision": "accept"})
             return
         _, line = _split_shell_command(params)
-        # Our notice of mail uses the short name. A task that obeys it should try again, and not wait for its user.
+        # The wake and our skill use the short name. An agent that obeys them should try again, not wait for its user.
         can_try_again = message_verbs.lacks_full_path(line, cause)
         if not (can_try_again or os.environ.get(SANDBOX_VARIABLE)):
             return

@@ -175,5 +175,19 @@ def test_codex_helper_approves_only_a_plain_mail_read(monkeypatch):
 
 
 @pytest.mark.guard
+@pytest.mark.parametrize("folder", ["/shop/.venv/bin", "/shop/node_modules/.bin", "/tmp/tools", "bin", ""])
+def test_codex_helper_approves_only_the_full_path_behind_a_folder_that_codex_can_write(monkeypatch, folder):
+    def find_refusal(line):
+        request = {**POLL, "command": f"/bin/sh -c '{line}'"}
+        return server_companion.find_refusal(request, {"PATH": f"{folder}:/own"}, "/shop")
+
+    monkeypatch.setattr(poll_command.program, "stable_executable_path", lambda _: "/own/sot-tui")
+    assert find_refusal("/own/sot-tui poll") is None
+    for line in poll_command.BY_NAME:
+        assert find_refusal(line) == "the program must be named /own/sot-tui"
+        assert not poll_command.needs_full_path(line, {"PATH": f"{folder}:/own"}, workspace="/own")
+
+
+@pytest.mark.guard
 def test_prompt_that_looks_like_a_server_setting_is_not_passed_on():
     assert own_server._extract_codex_config_arguments(("-c", "a=1", "--", "-c", "b=2")) == ["-c", "a=1"]
