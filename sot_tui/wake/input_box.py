@@ -33,6 +33,8 @@ _DIALOG_KEYS = re.compile(r"(?i)\benter(?:/esc)? (?:to )?(?:submit|confirm|selec
 _STATUS_LINES = 6
 """How many lines above the box may show that the agent is working."""
 _QUOTED_WORDS = 30
+_DISTINCTIVE_CHARS = 20
+"""How much of a text must be in the box for that to be no coincidence."""
 
 
 def why_not_ready_for_prompt(screen: ScreenSnapshot, style: InputBoxStyle) -> str:
@@ -110,10 +112,13 @@ def is_text_gone_from_input_box(screen: ScreenSnapshot, style: InputBoxStyle, te
     shown = "".join("".join(contents.read_lines()).split())
     expected = own_text.normalize(text)
     visible = own_text.normalize(shown)
-    start = visible[:20]
-    has_part = len(start) >= min(20, len(expected)) and start in expected
+    start = visible[:_DISTINCTIVE_CHARS]
+    has_part = len(start) >= min(_DISTINCTIVE_CHARS, len(expected)) and start in expected
     has_end = bool(visible) and expected.endswith(visible)
-    return not (has_part or has_end or re.search(style.collapsed, shown))
+    follows_other_text = len(expected) >= _DISTINCTIVE_CHARS and expected in visible
+    if has_part or has_end or follows_other_text or re.search(style.collapsed, shown):
+        return False
+    return not own_text.shows_only(contents, text, images=None)
 
 
 def read_selected_menu_entry(screen: ScreenSnapshot, style: InputBoxStyle, before: ScreenSnapshot) -> str:

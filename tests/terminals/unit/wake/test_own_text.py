@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sot_tui.agents.input_boxes import STYLES, get_input_box_style
-from sot_tui.wake.input_box import input_box_contains_only
+from sot_tui.wake.input_box import input_box_contains_only, is_text_gone_from_input_box
 from tests.agents.defined.test_input_fields import DEFINITIONS
 from tests.terminals.unit.wake.test_doubtful_screens import CLAUDE, CODEX, CURSOR, MARK, box
 from tests.terminals.unit.wake.test_input_box import DATA, PASTED, draw
@@ -79,3 +79,8 @@ def test_text_that_an_image_divides_may_have_two_placeholders():
 
 def test_text_may_itself_speak_of_a_placeholder():
     assert input_box_contains_only(box(f"{MARK}why [Pasted text #1]?{CURSOR}"), CLAUDE, "why [Pasted text #1]?")
+
+
+def test_text_behind_a_draft_has_not_left_the_box():
+    text = "rename the parser and test it"
+    assert not is_text_gone_from_input_box(box(f"{MARK}pears {text}{CURSOR}"), CLAUDE, text)
