@@ -8,7 +8,7 @@ from tests.compat.packed_home import wait_for_agent, wait_for_fleet_field
 from tests.compat.release import document, run
 from tests.compat.release_59f187a import read_agent_start
 from tests.compat.release_b35f239 import COUPONS, DOCS, TAX
-from tests.compat.test_stored_59f187a import installed
+from tests.compat.stored.test_stored_59f187a import installed
 
 
 @pytest.mark.slow
