@@ -102,12 +102,15 @@ class WakeAttempt:
         """Whether the wake line is believed to be in the input box, not yet submitted."""
         self.found_free = False
         """Whether there was nothing to submit, because the input box was empty and idle."""
+        self.user_typed_at = float("-inf")
 
     def choose_next_step(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Decide from the terminal's current state whether to wait, type, press Enter or stop.
 
         If the caller does not perform a returned typing or Enter step, it must call `roll_back_unperformed_step`.
         """
+        if observation.user_idle_s is not None:
+            self.user_typed_at = now - observation.user_idle_s
         if self._stage is _WakeStage.SENT:
             return self._choose_step_after_enter(observation, now)
         if self._stage is _WakeStage.TYPED and self._typed_at is not None:
@@ -160,6 +163,9 @@ class WakeAttempt:
 
     def _choose_step_after_enter(self, observation: TerminalObservation, now: float) -> WakeStep:
         """Succeed once the notice has left the box. If it stays, end the attempt with Enter still pending."""
+        if self.user_typed_at >= self._sent_at:  # a change in the box may be the user's, and then proves nothing
+            self.enter_pending = True
+            return EndWakeAttemptStep(policy.USER_TYPING)
         box = policy.read_box_state(observation, self._row.definition)
         if box.verdict is not InputBoxAvailability.HOLDS:
             return EndWakeAttemptStep("")

@@ -19,6 +19,8 @@ class InputIntake(NamedTuple):
     """For how long the agent has printed nothing since it read the input. None once it has."""
     is_ours: bool = False
     """The input was the typist's text or Enter, so nothing in the input box is the user's."""
+    is_shortcut: bool = False
+    """The input was a key of the user's that edits no text, such as Ctrl+G."""
     was_taken_back: bool = False
     """The typist's latest text was removed from the terminal before the agent read it."""
 

@@ -291,7 +291,7 @@ class LastWakeRecord(NamedTuple):
     not_before: float = 0.0
     """The monotonic time before which Enter is not retried, since a hung agent may not have read the last one yet."""
     is_lost: bool = False
-    """Whether the line left the input box before we pressed Enter: the user deleted it, or the agent dropped it."""
+    """Whether the line has left the input box, but the user may have deleted it, or the agent dropped it."""
 
 
 class ScheduledWakeAction(Enum):

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 TICK_SECS = 2.0
 STALL_SECS = 35.0
-"""Short enough that the user is told within a minute, although a first attempt to wake can take fifteen seconds."""
+"""Short enough that the user is told within a minute, although a first attempt to wake can take twenty seconds."""
 USER_PRESENT_SECS = 10.0
 """For this long after a key, whatever the terminal shows is taken to be the user's doing."""
 
@@ -57,7 +57,7 @@ _PLAIN_WORDS = {
     prompt.NO_BOX: input_box.NO_BOX,
     prompt.NO_GLYPH: input_box.NO_BOX,
     prompt.TOO_NARROW: "its terminal is too narrow for the notice",
-    waking.NOTICE_GONE: "the notice was not sent; give it a prompt",
+    waking.NOTICE_GONE: "the notice may have been deleted; give it a prompt",
 }
 """The list's wording for those reasons that `screen` and `explain` give in short."""
 

@@ -13,7 +13,6 @@ import asyncio
 from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents import terminal_status
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.caller import announced_mail as marks
@@ -24,6 +23,7 @@ from sot_tui.engine.mail.vim_settings import VimSettingsReader
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
+from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values import MailNoticeFailure
@@ -41,13 +41,11 @@ from sot_tui.wake.policy import (
     AgentStateForWakeDecision,
     LastWakeRecord,
     ScheduledWakeAction,
-    TerminalObservation,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.sessions.session import Session
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
@@ -71,7 +69,7 @@ NO_ENTRY = "its address is not in the registry"
 NOT_READY = "its terminal is not ready"
 READ_MEANWHILE = "its mail was read meanwhile"
 ENTER_PENDING = "the line is typed, Enter is owed"
-NOTICE_GONE = "the notice has left its input box without being sent"
+NOTICE_GONE = "the notice has left its input box, and may not have been sent"
 TYPIST_BUSY = "a prompt or an answer is being typed"
 SPANS_KEPT = 200
 """How many wakes are remembered for each handle."""
@@ -338,7 +336,7 @@ class WakeService:
                 return NOT_READY
             if prompt.read_input_box_state(snapshot.screen, definition).vim:
                 self._runs_in_vim_mode.add(row.run)
-            step = attempt.choose_next_step(_build_terminal_observation(snapshot, definition), self._monotonic_now())
+            step = attempt.choose_next_step(build_terminal_observation(snapshot, definition), self._monotonic_now())
             if not has_turn and isinstance(step, TypeNewMailNoticeStep | PressEnterStep):
                 await turn.enter_async_context(typist.turn)
                 has_turn = True
@@ -433,7 +431,8 @@ class WakeService:
             # The line has left the input box, so no Enter is pending. The same mail is announced again only after ten
             # minutes.
             had_enter = bool(last_wake.not_before)
-            self._last_wakes[handle] = last_wake._replace(enter_pending=False, is_lost=not had_enter)
+            is_lost = not had_enter or attempt.user_typed_at >= last_wake.at
+            self._last_wakes[handle] = last_wake._replace(enter_pending=False, is_lost=is_lost)
         return reason
 
     # -- facts about a row ---------------------------------------------------------------------------------------------
@@ -506,15 +505,3 @@ def _explain_unsent_notice(last_wake: LastWakeRecord | None) -> str:
     if last_wake.enter_pending:
         return ENTER_PENDING
     return NOTICE_GONE if last_wake.is_lost else ""
-
-
-def _build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDefinition) -> TerminalObservation:
-    return TerminalObservation(
-        screen=snapshot.screen,
-        lag=snapshot.lag,
-        synchronizing=snapshot.synchronizing,
-        queued=snapshot.queued,
-        user_idle_s=snapshot.person_s,
-        report=terminal_status.terminal_status_to_status_report(snapshot.signs, definition),
-        intake=snapshot.intake,
-    )

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
 POLL_SECS = 0.05
 MAX_WAIT_SECS = 90.0
 """The longest wait for an agent that is behind with its input, or whose screen keeps changing."""
-READ_SECS = 5.0
+READ_SECS = 15.0
 """How long our text may lie unread in a terminal before it is taken back."""
-READ_AFTER_USER_SECS = 0.5
-"""The same after a key of the user's. It may have opened an editor, whose text ours would join."""
+READ_AFTER_SHORTCUT_SECS = 0.5
+"""The same after a shortcut of the user's. It may have opened an editor, whose text ours would join."""
 OFFER_AGAIN_SECS = 15.0
 """How long to wait after that, unless the screen changes."""
 
@@ -104,8 +104,7 @@ class Typist:
         refused = await self._screens.type_if_screen_unchanged(self._row_id, data, snapshot, is_revocable=True)
         if refused != "" or not data:
             return refused
-        follows_user = snapshot.inputs and not snapshot.intake.is_ours
-        deadline = _now() + (READ_AFTER_USER_SECS if follows_user else READ_SECS)
+        deadline = _now() + (READ_AFTER_SHORTCUT_SECS if snapshot.intake.is_shortcut else READ_SECS)
         while True:
             is_overdue = _now() >= deadline
             if is_overdue:

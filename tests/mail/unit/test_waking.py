@@ -250,8 +250,13 @@ async def test_notice_with_a_line_break_is_sent_only_if_that_came_from_our_enter
     assert await agent.check() == typed
 
 
-async def test_notice_that_vanished_unsent_stays_a_reason(agent):
-    agent.screens = Terminal(box(), {})
+@pytest.mark.parametrize(
+    "changes",
+    [[{}], [box(WAKE_LINE), box() | {"person_s": 0, "later": {"person_s": 3}}]],
+    ids=["never shown", "deleted after our Enter"],
+)
+async def test_notice_that_vanished_unsent_stays_a_reason(agent, changes):
+    agent.screens = Terminal(box(), *changes)
     for _ in range(3):
         await agent.check()
     assert agent.reason == waking.NOTICE_GONE

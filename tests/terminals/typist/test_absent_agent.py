@@ -69,7 +69,7 @@ async def test_users_key_takes_the_place_of_our_unread_text(terminal, monkeypatc
     async def has_unread_input():
         return (await terminal.rows.screens.read_screen(terminal.id)).queued
 
-    monkeypatch.setattr(typist, "READ_AFTER_USER_SECS", 600)
+    monkeypatch.setattr(typist, "READ_AFTER_SHORTCUT_SECS", 600)
     await open_editor(terminal, "raw")
     typing = asyncio.create_task(eventually(lambda: is_refused_as_not_reading(terminal)))
     await eventually(has_unread_input)

@@ -28,7 +28,7 @@ SPREAD_SECS = 10
 
 
 def wait_for(condition, describe):
-    return until(condition, describe, secs=240, pause=0.5, max_pause=2)
+    return until(condition, describe, secs=240, pause=0.5, max_pause=3)
 
 
 class Round:
@@ -92,7 +92,9 @@ class Round:
         assert not [event for event in self.events("pasted") if event["behind"]], self.describe()
         assert self.submitted() <= Counter([*PROMPTS, *self.sent_drafts, WAKE_LINE, WAKE_LINE]), self.describe()
         line = self.line()
-        is_flagged = line["needs_you"] in {"untold", "undelivered"}
+        # Only a user who types behind our text can keep it from being sent for good.
+        has_user_typed = (self.folder / "edited").exists()
+        is_flagged = has_user_typed and line["needs_you"] in {"untold", "undelivered"}
         if line["mail"]["unread"] and not (is_flagged and "a message waits" in line["summary"]):
             return None
         if line["mail"]["unread"] or not all(text in self.submitted() for text in PROMPTS):
@@ -107,8 +109,6 @@ class Round:
         assert not self.refused_prompts, self.describe()
         ending = wait_for(self.find_ending, self.describe)
         assert all(draft in self.submitted() for draft in self.sent_drafts), self.describe()
-        # Only a user who types behind our text can keep it from being sent.
-        assert ending == "sent" or (self.folder / "edited").exists(), self.describe()
         return ending
 
 

@@ -32,6 +32,7 @@ _PASTE = re.compile(rb"(?s)\x1b\[200~.*?(?:\x1b\[201~|\Z)")
 _ESCAPE_SEQUENCE = re.compile(rb"(?s)\x1b(?:\[M...|\[[0-?]*[ -/]*[@-~]|O.|.)")
 _EMPTYING_KEY = re.compile(rb"[\r\x03\x15]")
 """Enter, Ctrl+C and Ctrl+U, after which an input box may rightly be empty."""
+_BACKSPACE = b"\x7f"
 _TEXT = re.compile(rb"[^\x00-\x1f\x7f]")
 
 
@@ -55,6 +56,7 @@ class InputEcho(NamedTuple):
     line_before_text: _CursorLine | None = None
     """The cursor's line when text was last typed. None if no text is awaited."""
     is_ours: bool = False
+    is_shortcut: bool = False
 
     def after_input(self, data: bytes, screen: ScreenSnapshot, now: float, *, is_ours: bool) -> InputEcho:
         """Return the state after `data` was typed on `screen`."""
@@ -66,8 +68,17 @@ class InputEcho(NamedTuple):
             line = _read_cursor_line(screen)
         elif is_behind and not emptied:
             line = self.line_before_text
-        must_have_effect = is_ours or bool(_TEXT.search(keys)) or (is_behind and self.must_have_effect)
-        return InputEcho(now, True, must_have_effect, line, is_ours)
+        has_text = _TEXT.search(keys) is not None
+        edits_text = has_text or bool(emptied) or _BACKSPACE in keys
+        must_have_effect = is_ours or has_text or (is_behind and self.must_have_effect)
+        return InputEcho(
+            read_at=now,
+            is_silent=True,
+            must_have_effect=must_have_effect,
+            line_before_text=line,
+            is_ours=is_ours,
+            is_shortcut=not is_ours and not edits_text,
+        )
 
     def is_shown(self, screen: ScreenSnapshot, now: float) -> bool:
         waited = now - self.read_at

@@ -70,5 +70,6 @@ class InputWatch:
             is_shown=self._echo.is_shown(screen, now) and now >= self._redrawn_by,
             silent_secs=now - self._echo.read_at if self._echo.is_silent else None,
             is_ours=self._echo.is_ours,
+            is_shortcut=self._echo.is_shortcut,
             was_taken_back=self._was_taken_back,
         )

@@ -63,7 +63,11 @@ def check_and_delete_draft(day):
 
 
 def wait_until_both_arrived(day, prompt):
-    day.wait(lambda: day.has_heard(prompt) and not day.row.line()["mail"]["unread"])
+    def is_mail_announced():
+        """The scripted model polls for a typed notice, but not for that of a Stop hook."""
+        return not day.row.line()["mail"]["unread"] or "New sot-comm mail" in day.row.text().partition(prompt)[2]
+
+    day.wait(lambda: day.has_heard(prompt) and is_mail_announced())
     day.wait(lambda: day.row.line()["state"] in {"idle", "done"})
     fused = [line for text in day.api.prompts() for line in text.splitlines() if "crate" in line and WAKE_LINE in line]
     assert not fused
@@ -81,7 +85,6 @@ def day(request, machine, set_up, monkeypatch):
     day = Day(machine, set_up(request.param), request.param)
     day.first_task()
     day.reply_with("[sot-comm]", "sot-tui poll" if day.agent == "codex" else "comm-poll.sh")
-    day.reply_with("New sot-comm mail", "comm-poll.sh")  # what a Stop hook says
     return day
 
 

@@ -1,0 +1,24 @@
+"""Turns a capsule's snapshot into what the wake's rules judge."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import terminal_status
+from sot_tui.wake.policy import TerminalObservation
+
+if TYPE_CHECKING:
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+
+
+def build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDefinition) -> TerminalObservation:
+    return TerminalObservation(
+        screen=snapshot.screen,
+        lag=snapshot.lag,
+        synchronizing=snapshot.synchronizing,
+        queued=snapshot.queued,
+        user_idle_s=snapshot.person_s,
+        report=terminal_status.terminal_status_to_status_report(snapshot.signs, definition),
+        intake=snapshot.intake,
+    )
