@@ -101,7 +101,9 @@ class RowManager:
     async def reload_definitions(self) -> custom_agents.LoadedAgentDefinitions:
         """Read the agents' files again. An agent that runs keeps its definition if its file has gone or is broken."""
         loaded = await self._blocking(custom_agents.load_agent_definitions, self._home.disk, self._environ)
-        self.definitions = {**self.definitions, **loaded.tables}
+        # A broken override is loaded as the built-in agent.
+        intact = {key: definition for key, definition in loaded.tables.items() if key not in loaded.errors}
+        self.definitions = {**loaded.tables, **self.definitions, **intact}
         return loaded
 
     async def start_monitoring(self) -> None:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import input_boxes, terminal_status
+from sot_tui.agents import input_boxes
 from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.recognition.definition_source import describe_definition
 from sot_tui.fleet.explanation import StateExplanationLine
 from sot_tui.fleet.terminals import agent_kind_in_terminal
@@ -47,15 +48,7 @@ async def explain_live_screen(
 
 
 def _find_obstacle_to_notice(snapshot: TerminalSnapshot, definition: AgentDefinition) -> str:
-    observation = policy.TerminalObservation(
-        screen=snapshot.screen,
-        lag=snapshot.lag,
-        synchronizing=snapshot.synchronizing,
-        queued=snapshot.queued,
-        user_idle_s=snapshot.person_s,
-        report=terminal_status.terminal_status_to_status_report(snapshot.signs, definition),
-        intake=snapshot.intake,
-    )
+    observation = build_terminal_observation(snapshot, definition)
     # One look cannot tell whether the screen moves, so it is judged as if it stayed this way.
     return policy.decide_wake(observation, policy.AgentStateForWakeDecision(definition), policy.STILL_SECS).reason
 
