@@ -180,13 +180,15 @@ def _may_go_on_below(screen: ScreenSnapshot, style: InputBoxStyle, last: int) ->
 def _find_first_marked_row(screen: ScreenSnapshot, style: InputBoxStyle, marked: int) -> int:
     """Return the top of the run of marked lines that ends at the row `marked`.
 
-    An earlier prompt with no answer below it looks the same as the first line of a draft, and is counted in.
+    An earlier prompt with no answer below it looks the same as the first line of a draft. It is counted in, unless the
+    terminal has seen where the input began.
     """
     lines = read_screen_lines(screen)
     if not re.match(style.margin, lines[marked]):
         return marked
     first = marked
-    for row in reversed(range(marked)):
+    top = screen.input_row if screen.input_row <= marked else 0
+    for row in reversed(range(top, marked)):
         if re.match(style.mark, lines[row]):
             first = row
         elif not _continues_row_above(screen, row):

@@ -18,6 +18,7 @@ from sot_tui.wake.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE,
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.wake.cells import Cell
     from sot_tui.wake.grid import ScreenGrid
 
 FOCUS = 1004
@@ -87,6 +88,8 @@ class SequenceInterpreter:
         self._now = 0.0
         self._frame_started_at: float | None = None
         """When the current synchronized frame began, or None."""
+        self._line_before_input: tuple[int, tuple[Cell, ...]] | None = None
+        """The number in the history, and the cells, of the row above the one on which a line editor last began."""
         self._csi_cache: dict[str, tuple[Callable[..., None], tuple[object, ...]]] = {}
         self._build_handler_tables()
 
@@ -332,6 +335,10 @@ class SequenceInterpreter:
 
     def _switch_private_mode(self, number: int, *, is_on: bool) -> None:
         grid = self._grid
+        if number == PASTE and is_on and grid.cursor.x == 0 and grid.cursor.y > 0:
+            # A line editor asks for bracketed pastes anew, just before it prints each prompt.
+            above = grid.cursor.y - 1
+            self._line_before_input = (grid.history_total + above, tuple(grid.rows[above].cells))
         if number in _FLAGS:
             self._record_mode(number, is_on=is_on)
         elif number == SYNCHRONIZED:

@@ -10,6 +10,7 @@ limits. It does no I/O: the process that owns the agent's pseudo-terminal passes
 
 from __future__ import annotations
 
+from operator import eq
 from typing import NamedTuple
 
 from sot_tui.wake.cells import Cell, CellPalette
@@ -51,7 +52,9 @@ class ScreenSnapshot(NamedTuple):
     The cells after them were never written.
     """
     revision: int
-    """Changes whenever any other field does."""
+    """Changes whenever a field above does."""
+    input_row: int = 0
+    """The row on which a line editor began its current input, so that all above is no draft. 0 if unknown."""
 
 
 class TerminalEmulator(SequenceInterpreter):
@@ -181,9 +184,19 @@ class TerminalEmulator(SequenceInterpreter):
             previous.modes if previous.modes == grid.modes else frozenset(grid.modes),
             tuple([row.joined for row in grid.rows]),
         )
-        # A redraw that changes nothing keeps the revision, which is the last field.
-        if fields != previous[:-1]:
-            self._snapshot = ScreenSnapshot(*fields, previous.revision + 1)
+        # A redraw that changes nothing keeps the revision.
+        if fields != previous[: len(fields)]:
+            self._snapshot = ScreenSnapshot(*fields, previous.revision + 1, self._find_input_row())
+
+    def _find_input_row(self) -> int:
+        if self._line_before_input is None:
+            return 0
+        grid = self._grid
+        number, cells = self._line_before_input
+        row = number - grid.history_total
+        # Once the screen was cleared and redrawn, a draft may stand there.
+        is_in_place = 0 <= row < grid.lines and all(map(eq, grid.rows[row].cells, cells))
+        return row + 1 if is_in_place else 0
 
     def _begin_synchronized_frame(self) -> None:
         if not self._chunk_ends_frame:  # otherwise the frame completes before anyone can read the screen

@@ -76,6 +76,7 @@ def decode_screen(fields: Mapping[str, Any], rows: tuple[capsule_protocol.CellRo
         modes=frozenset(int(mode) for mode in fields["modes"]),
         wrapped=capsule_protocol.decode_line_wraps(fields, range(lines), columns),
         revision=int(fields["revision"]),
+        input_row=int(fields.get("input_row", 0)),  # only a running terminal sends it
     )
 
 

@@ -28,7 +28,7 @@ def work(prompt):
     with open(os.path.expanduser("~/heard"), "a") as heard:
         print(prompt.splitlines()[0], file=heard)
     time.sleep(0.5)
-    show(os.popen(prompt.splitlines()[0].partition("run ")[2] + " 2>&1").read() or "Done.\n")
+    show(os.popen(prompt.splitlines()[0].partition("run ")[2] + " 2>&1").read())
 
 tty.setraw(0)
 for task in sys.argv[1:]:

@@ -230,6 +230,7 @@ class CapsuleRequestHandler:
         unread_bytes = run.child.unread_input_byte_count
         response: dict[str, object] = {
             **encode_screen_metadata(screen),
+            "input_row": screen.input_row,
             "phase": run.lifecycle_phase,
             "lag": run.emulation.lag,
             "synchronizing": run.is_mid_frame(),
