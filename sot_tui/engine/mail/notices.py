@@ -20,6 +20,7 @@ from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
 from sot_tui.caller import announced_mail
+from sot_tui.caller.server_notice import build_server_notice
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.mail.admission import admit_mail
@@ -198,7 +199,5 @@ class MailNoticeService:
 
     def _queue_via_server(self, session: Session) -> bool:
         servers = self._sessions.list_servers()
-        return any(
-            server.has_thread(session.id) and server.queue_message(session.id, announced_mail.NOTICE)
-            for server in servers
-        )
+        notice = build_server_notice(session)
+        return any(server.has_thread(session.id) and server.queue_message(session.id, notice) for server in servers)
