@@ -521,15 +521,26 @@ class _TypingAttempt:
         box = input_box.find_input_box(snapshot.screen, self._style)
         return box is None and dialog.detect_dialog(snapshot.screen) is not None
 
+    def _shows_turn(self, snapshot: TerminalSnapshot) -> bool:
+        return _get_state_reported_by_agent(snapshot, self._agent) in {WORKING, BLOCKED}
+
+    async def _require_turn(self) -> None:
+        async for snapshot in self._typist.watch_screen(STILL_SECS, STILL_SECS):
+            if self._shows_turn(snapshot):
+                return
+        raise _TypingAborted(DeliveryStatus.UNKNOWN, "you typed in its terminal as the prompt was sent")
+
     async def _wait_until_submitted(self) -> None:
         """Wait until the agent starts working or the text leaves its input box. Otherwise abort with `UNKNOWN`."""
         now = asyncio.get_running_loop().time
         looked_right_at = now()
         enters = 1
         async for snapshot in self._typist.watch_screen(STALLED_SECS):
-            if _get_state_reported_by_agent(snapshot, self._agent) in {WORKING, BLOCKED}:
+            if self._shows_turn(snapshot):
                 return
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
+                if snapshot.inputs != self._inputs:  # Enter may have failed, and the user deleted the text
+                    await self._require_turn()
                 return
             if not self._was_enter_taken_for_line_break(snapshot):
                 looked_right_at = now()

@@ -146,6 +146,8 @@ async def test_nothing_is_typed_unless_the_input_box_is_known_to_be_free(state):
         ([box("hello "), box()], {1: "changed", 3: "changed"}, DELIVERED, [HELLO, ENTER]),
         ([box("hello "), reports(WORKING)], {}, DELIVERED, [HELLO, ENTER]),
         ([box("hello "), {}], {}, UNKNOWN, [HELLO, ENTER]),
+        ([box("hello "), box() | {"inputs": 4}], {}, UNKNOWN, [HELLO, ENTER]),
+        ([box("hello "), box() | {"inputs": 4, "later": reports(WORKING)}], {}, DELIVERED, [HELLO, ENTER]),
         ([box("hello "), CLOSED], {}, UNKNOWN, [HELLO, ENTER]),
         ([box("hello ")], {1: None}, FAILED, []),
         ([box("hello ")], {2: None}, UNKNOWN, [HELLO]),
