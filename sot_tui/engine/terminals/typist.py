@@ -10,7 +10,7 @@ The user's keys and interrupts go past the typist, and never wait for it. Nothin
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS
 from sot_tui.engine.terminals.row import TerminalRequestRefused
@@ -19,7 +19,6 @@ from sot_tui.wake.intake import NOT_READING, NOT_SHOWN
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from sot_tui.engine.terminals.row_screens import RowScreens
     from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 
 POLL_SECS = 0.05
@@ -33,6 +32,18 @@ OFFER_AGAIN_SECS = 15.0
 """How long to wait after that, unless the screen changes."""
 
 _ENTER = b"\r"
+
+
+class _TerminalAccess(Protocol):
+    """What a typist uses of `RowScreens`."""
+
+    async def read_screen(self, key: str) -> TerminalSnapshot | TerminalRequestRefused: ...
+
+    async def type_if_screen_unchanged(
+        self, key: str, data: bytes, snapshot: TerminalSnapshot, *, is_revocable: bool = False
+    ) -> str | None: ...
+
+    async def take_back_text(self, key: str) -> None: ...
 
 
 class _TypedText(NamedTuple):
@@ -52,7 +63,7 @@ class Typist:
     A write returns "" if it was made, the reason if nothing was typed, and None if the capsule did not answer.
     """
 
-    def __init__(self, screens: RowScreens, row_id: str, run: str = "") -> None:
+    def __init__(self, screens: _TerminalAccess, row_id: str, run: str = "") -> None:
         self._screens = screens
         self._row_id = row_id
         self.run = run

@@ -6,6 +6,7 @@ from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS, SIL
 from sot_tui.wake.terminal import TerminalEmulator
 
 UP = b"\x1b[A"
+OURS = b"notice"
 
 
 @pytest.mark.parametrize(
@@ -17,6 +18,8 @@ UP = b"\x1b[A"
         ([b"pears", "> "], DRAW_SECS),
         (["> plums", b"\r", b"pears", "> "], DRAW_SECS),
         ([b"pears", b"\r"], DRAW_SECS),
+        ([OURS, b"p", b"e", "> notice"], DRAW_SECS),
+        ([OURS, "> notice"], 0),
         ([UP], KEY_SECS),
         ([b"pears", "> pe"], 0),
         ([b"pears", b"\x15", "> "], 0),
@@ -30,7 +33,7 @@ def test_screen_is_doubted_until_it_shows_the_input(events, doubted_secs):
     echo = InputEcho()
     for event in ("> ", *events):
         if isinstance(event, bytes):
-            echo = echo.after_input(event, terminal.snapshot(0), 0, is_ours=False)
+            echo = echo.after_input(event, terminal.snapshot(0), 0, is_ours=event == OURS)
         else:
             terminal.feed(f"\r\x1b[K{event}".encode(), 0)
             echo = echo._replace(is_silent=False)

@@ -57,6 +57,8 @@ class InputEcho(NamedTuple):
     """The cursor's line when text was last typed. None if no text is awaited."""
     is_ours: bool = False
     is_shortcut: bool = False
+    follows_our_text: bool = False
+    """The user typed before our own text was drawn. What the line gains may then be only that text."""
 
     def after_input(self, data: bytes, screen: ScreenSnapshot, now: float, *, is_ours: bool) -> InputEcho:
         """Return the state after `data` was typed on `screen`."""
@@ -71,6 +73,8 @@ class InputEcho(NamedTuple):
         has_text = _TEXT.search(keys) is not None
         edits_text = has_text or bool(emptied) or _BACKSPACE in keys
         must_have_effect = is_ours or has_text or (is_behind and self.must_have_effect)
+        is_text_awaited = is_behind and self.line_before_text is not None and not emptied
+        follows_our_text = is_text_awaited and not is_ours and (self.is_ours or self.follows_our_text)
         return InputEcho(
             read_at=now,
             is_silent=True,
@@ -78,11 +82,13 @@ class InputEcho(NamedTuple):
             line_before_text=line,
             is_ours=is_ours,
             is_shortcut=not is_ours and not edits_text,
+            follows_our_text=follows_our_text,
         )
 
     def is_shown(self, screen: ScreenSnapshot, now: float) -> bool:
         waited = now - self.read_at
-        if self.line_before_text and _read_cursor_line(screen).adds_nothing_to(self.line_before_text):
+        lacks_text = self.line_before_text and _read_cursor_line(screen).adds_nothing_to(self.line_before_text)
+        if lacks_text or self.follows_our_text:
             return waited >= (SILENT_SECS if self.is_silent else DRAW_SECS)
         if self.is_silent:
             return waited >= (DRAW_SECS if self.must_have_effect else KEY_SECS)

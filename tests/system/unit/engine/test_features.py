@@ -31,6 +31,7 @@ WRITING = {
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}
+WRITING |= {"stalled mail"}
 WRITING |= {"agent formats"}
 WRITING |= {"turn numbers", "tasks' mail", "priority"}
 
