@@ -16,6 +16,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.comm.registry import Registry, RegistryReadFailed
 from sot_tui.fleet import labels
 from sot_tui.fleet.evidence import REGISTRY
+from sot_tui.fleet.notice_policy import find_stalled_mail
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import State
@@ -120,6 +121,8 @@ def _format_agent_list(home: CommHome, snapshot: Registry, me: str) -> str:
         lines += [heading, _format_status_line(agent, now)]
         lines += _format_agent_title_and_location(labels.build_agent_label(fleet, agent, marks))
         lines += _format_phase(fleet, agent, now)
+        if is_terminal and (stall := find_stalled_mail(fleet, agent, now)):
+            lines.append(f"    a message waits: {stall.reason}")
     if not snapshot.entries_by_handle:
         lines.append("  (none)")
     others = [agent for agent in get_roster(fleet) if not agent.is_registered]

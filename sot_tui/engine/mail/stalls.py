@@ -41,6 +41,7 @@ USER_PRESENT_SECS = 10.0
 """For this long after a key, whatever the terminal shows is taken to be the user's doing."""
 
 NOTICE_IN_BOX = "the notice is stuck in its input box; send or delete it there"
+BOX_HIDDEN = f"{input_box.NO_BOX}; close any menu there"
 FOREIGN_TEXT = "its input box shows text that you did not type"
 NOTICE_IGNORED = "it has not taken the notice; give it a prompt"
 AFTER_INTERRUPT = "after an interrupt it takes no notice; give it a prompt"
@@ -54,8 +55,9 @@ _PLAIN_WORDS = {
     policy.UNREAD_KEYS: intake.NOT_READING,
     policy.DIALOG_OPEN: input_box.DIALOG,
     policy.VIM: "nothing is typed in vim mode; give it a prompt",
-    prompt.NO_BOX: input_box.NO_BOX,
-    prompt.NO_GLYPH: input_box.NO_BOX,
+    input_box.NO_BOX: BOX_HIDDEN,
+    prompt.NO_BOX: BOX_HIDDEN,
+    prompt.NO_GLYPH: BOX_HIDDEN,
     prompt.TOO_NARROW: "its terminal is too narrow for the notice",
     waking.NOTICE_GONE: "the notice may have been deleted; give it a prompt",
 }

@@ -124,6 +124,8 @@ class WakeService:
         self._log = log
         self._on_reasons = on_reasons
         self._last_wakes: dict[str, LastWakeRecord] = {}
+        self._row_ids: dict[str, str] = {}
+        """For each address, the terminal that had it at the last check."""
         self._spans: dict[str, list[AnnouncedInboxRange]] = {}
         """For each address, the inbox lines that its recent wakes announced."""
         self._idle_periods: dict[str, policy.ScreenStillnessTracker] = {}
@@ -233,6 +235,9 @@ class WakeService:
     async def _wake_agent_if_mail_unread(self, handle: str, claimants: list[Row]) -> None:
         """Check one address, make one attempt to wake its agent if that is due, and record why it was not woken."""
         row = claimants[0]
+        if self._row_ids.get(handle, row.id) != row.id:  # a new agent knows nothing of its predecessor's notice
+            self._last_wakes.pop(handle, None)
+        self._row_ids[handle] = row.id
         is_first_check = self._is_first_check_pending(row)
         counted = await self._count_unread_mail(handle)
         if counted is None:
@@ -266,6 +271,8 @@ class WakeService:
             reason = await self._attempt_wake(row, handle, counted, goal)
         if not reason:
             self._first_check_deadlines[row.run] = self._monotonic_now()  # the first check is no longer pending
+        if is_nothing_due:  # the agent was told, whatever has held up this look
+            reason = _explain_unsent_notice(self._last_wakes.get(handle))
         self._set_reason_for_not_waking(handle, reason if counted.unread else "")
 
     async def _count_unread_mail(self, handle: str) -> inbox.UnreadCount | None:

@@ -39,6 +39,8 @@ def _name_need(entry: overview.AgentListEntry) -> str:
         return "with feedback"
     if entry.why is AttentionReason.DEAF:
         return "offline"
+    if entry.why is AttentionReason.UNTOLD:
+        return "not told"
     return _NEED_WORDS.get(choose_sign(entry).state, "stopped")
 
 

@@ -34,7 +34,7 @@ def test_explain_shows_the_matches_and_the_engine_follows_an_edit(machine):
     until(lambda: row.line() and row.line()["evidence"] == "title" and row.line()["handle"])
     seen = explain(machine)
     assert seen["title"] == "\"ready\" matches idle = 'ready'"
-    assert (seen["it holds"], seen["notice"]) == ("nothing", "its screen allows typing one")
+    assert (seen["it holds"], seen["notice"]) == ("nothing", "its screen allows typing one, if it holds still")
 
     row.type("half a thought")
     row.wait_for_text("half a thought")

@@ -14,7 +14,7 @@ from sot_tui.engine.mail import stalls
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.values import InboxSummary, MailNoticeFailure, RegistryEntry
-from sot_tui.wake import input_box, policy, prompt
+from sot_tui.wake import policy, prompt
 from sot_tui.wake.intake import NOT_READING, InputIntake
 from tests.prompts.delivery.test_typing import Terminal, box
 from tests.prompts.prompt_scene import PromptScene
@@ -53,7 +53,7 @@ async def scene(simulation, mail):
 @pytest.mark.parametrize(
     ("reason", "screen", "stall"),
     [
-        (prompt.NO_BOX, {"screen": "Settings"}, input_box.NO_BOX),
+        (prompt.NO_BOX, {"screen": "Settings"}, stalls.BOX_HIDDEN),
         (prompt.NO_BOX, {"screen": "Settings", "person_s": 3}, ""),
         (prompt.DRAFT, box("mine"), ""),
         (prompt.DRAFT, box(f"{prompt.WAKE_LINE}mine"), stalls.NOTICE_IN_BOX),

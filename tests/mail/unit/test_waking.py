@@ -260,3 +260,9 @@ async def test_notice_that_vanished_unsent_stays_a_reason(agent, changes):
     for _ in range(3):
         await agent.check()
     assert agent.reason == waking.NOTICE_GONE
+
+
+async def test_new_agent_at_an_address_is_told_of_mail_that_the_last_one_left_unread(agent):
+    assert await agent.check() == WOKEN
+    agent.rows = [replace(ROW, id="another", run="second")]
+    assert await agent.check() == WOKEN * 2

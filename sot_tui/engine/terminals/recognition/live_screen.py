@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import RowSnapshot
 
 _ALLOWED = "its screen allows typing one"
+_ALLOWED_IF_STILL = f"{_ALLOWED}, if it holds still"
 
 
 async def explain_live_screen(
@@ -43,7 +44,7 @@ async def explain_live_screen(
     if row.is_woken:
         typist = rows.screens.get_typist(row.id)
         obstacle = _find_obstacle_to_notice(snapshot, definition) or typist.explain_wait(snapshot)
-        lines.append(StateExplanationLine("notice", _describe_obstacle(obstacle)))
+        lines.append(StateExplanationLine("notice", _describe_obstacle(obstacle) if obstacle else _ALLOWED_IF_STILL))
     return lines
 
 
