@@ -145,7 +145,8 @@ def _find_title(agent: AgentView) -> str:
     if row and row.title:
         return row.title
     title = session.title if session else ""
-    task = row.task_first_line if row else ""
+    # A terminal that was created over the socket keeps its whole task.
+    task = row.task_first_line.strip().partition("\n")[0] if row else ""
     # A title that is only the shortened task says less than the task itself.
     is_cut_task = title.endswith("…") and task.startswith(title[:-1])
     has_no_conversation = not (title or (session and session.transcript))
