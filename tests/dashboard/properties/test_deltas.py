@@ -180,6 +180,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     event_count=COUNT,
     rows=mapping(ROW),
     mail_notice_failures=mapping(UNWOKEN),
+    stalled_mail=mapping(UNWOKEN),
     sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
     session_links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
