@@ -341,8 +341,9 @@ def test_enter_stays_pending_if_the_line_is_not_seen_alone(seen: TerminalObserva
     """WAK-09: Enter is sent only when the prompt contains the notice and nothing else."""
     typist = _typed()
     assert isinstance(typist.choose_next_step(seen, 2.0), WaitAndRecheckStep)
+    deadline = 11.5 if seen.queued else 4.5  # an agent that is behind gets longer
     assert isinstance(
-        typist.choose_next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), 11.5), EndWakeAttemptStep
+        typist.choose_next_step(seen._replace(user_idle_s=seen.user_idle_s and 2.0), deadline), EndWakeAttemptStep
     )
     assert typist.enter_pending
 
