@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.prompts.keyboard import is_user_typing
+from sot_tui.engine.prompts.typing_obstacles import is_user_typing
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import read_screen_lines

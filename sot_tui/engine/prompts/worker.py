@@ -12,10 +12,11 @@ from sot_tui.engine.client import EventTopic, ResumeRow
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecords
-from sot_tui.engine.prompts.keyboard import BY_KEYS, NOT_RUNNING
+from sot_tui.engine.prompts.keyboard import BY_KEYS
 from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.engine.prompts.routes import CONNECTING, SETTLE_SECS, PromptRouter
+from sot_tui.engine.prompts.typing_obstacles import NOT_RUNNING
 from sot_tui.fleet import evidence
 from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster

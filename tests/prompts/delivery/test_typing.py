@@ -7,7 +7,7 @@ import pytest
 from sot_tui.agents.prompts.attachments import ExpandedPrompt
 from sot_tui.agents.report import BLOCKED, IDLE, NO_REPORT, REPORT, WORKING, StatusReport
 from sot_tui.agents.terminal_status import TerminalStatus
-from sot_tui.engine.prompts import escape_key, keyboard, route
+from sot_tui.engine.prompts import escape_key, keyboard, route, typing_attempt, typing_obstacles
 from sot_tui.engine.prompts.route import DeliveryStatus, PromptReadiness
 from sot_tui.engine.terminals import typist
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
@@ -22,7 +22,7 @@ pytestmark = [
     pytest.mark.guard,
     pytest.mark.usefixtures("simulation"),
     pytest.mark.shorten(typist, POLL_SECS=0.15),
-    pytest.mark.shorten(keyboard, STALLED_SECS=3.0, MENU_SECS=1.0, START_SECS=2.0, QUEUE_LIMIT=400),
+    pytest.mark.shorten(typing_attempt, STALLED_SECS=3.0, MENU_SECS=1.0, START_SECS=2.0, QUEUE_LIMIT=400),
 ]
 
 DELIVERED, NOT_NOW, FAILED, UNKNOWN = DeliveryStatus
@@ -168,7 +168,7 @@ async def test_failed_write_says_that_the_terminal_did_not_answer(write):
 
 
 async def test_enter_is_not_pressed_if_the_prompt_shows_only_for_a_moment(monkeypatch):
-    monkeypatch.setattr(keyboard, "SETTLE_SECS", 1.5)
+    monkeypatch.setattr(typing_attempt, "SETTLE_SECS", 1.5)
     terminal = Terminal(box(), box("hello ") | {"later": {"screen": LIMIT}})
     assert (await terminal.prompt(), terminal.typed) == (FAILED, [HELLO])
 
@@ -185,7 +185,7 @@ async def test_prompt_waits_if_the_terminal_is_gone():
     terminal.client = None
     assert await terminal.prompt() is NOT_NOW
     terminal.change(CLOSED)
-    assert await keyboard.explain_why_prompt_must_wait(terminal, "api", "claude") == keyboard.NOT_RUNNING
+    assert await keyboard.explain_why_prompt_must_wait(terminal, "api", "claude") == typing_obstacles.NOT_RUNNING
 
 
 async def test_prompt_after_a_command_waits_as_it_does_after_a_start():

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.engine.prompts import keyboard
+from sot_tui.engine.prompts import keyboard, typing_attempt, typing_obstacles
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.terminals.row import NewTerminalSpec, TerminalPhase
 from sot_tui.wake import input_box
@@ -76,7 +76,7 @@ class Terminal:
 
 @pytest.fixture
 async def terminal(start_row_manager, tmp_path, monkeypatch):
-    monkeypatch.setattr(keyboard, "START_SECS", 0.0)
+    monkeypatch.setattr(typing_attempt, "START_SECS", 0.0)
     async with start_row_manager() as rows:
         yield Terminal(rows, tmp_path)
 
@@ -84,7 +84,7 @@ async def terminal(start_row_manager, tmp_path, monkeypatch):
 @pytest.fixture
 def impatient(monkeypatch):
     """For a test in which the agent never reacts."""
-    monkeypatch.setattr(keyboard, "STALLED_SECS", 3.0)
+    monkeypatch.setattr(typing_attempt, "STALLED_SECS", 3.0)
 
 
 async def test_prompt_is_submitted_once_and_its_control_characters_press_no_keys(terminal):
@@ -118,20 +118,22 @@ async def test_nothing_is_typed_into_a_draft(terminal):
 
 
 async def test_nothing_is_typed_while_the_user_presses_keys(terminal, monkeypatch):
-    monkeypatch.setattr(keyboard, "USER_TYPING_SECS", 600)
+    monkeypatch.setattr(typing_obstacles, "USER_TYPING_SECS", 600)
     await terminal.start_agent()
     await terminal.press(b"\x01")
-    assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.USER_TYPES)
+    assert await terminal.prompt("hello") == DeliveryResult(DeliveryStatus.NOT_NOW, typing_obstacles.USER_TYPES)
 
 
 async def test_nothing_is_typed_into_the_shell_below_a_box_that_an_agent_has_left(terminal, monkeypatch):
-    monkeypatch.setattr(keyboard, "USER_TYPING_SECS", 0)
+    monkeypatch.setattr(typing_obstacles, "USER_TYPING_SECS", 0)
     (terminal.folder / "box").write_text(BOX)
     await terminal.start("sh", "-c", "cat box; PS1= exec sh -i")
     async with asyncio.timeout(DEADLINE_S):
         while not (await terminal.rows.screens.read_screen(terminal.id)).signs.at_prompt:  # noqa: ASYNC110
             await asyncio.sleep(0.02)
-    assert await terminal.prompt("touch ran\nnow") == DeliveryResult(DeliveryStatus.NOT_NOW, keyboard.NOT_RUNNING)
+    assert await terminal.prompt("touch ran\nnow") == DeliveryResult(
+        DeliveryStatus.NOT_NOW, typing_obstacles.NOT_RUNNING
+    )
 
 
 @pytest.mark.parametrize("command", ["", "/clear"])
@@ -146,7 +148,7 @@ async def test_first_prompt_after_a_start_or_a_command_waits_for_a_dialog_that_r
             while await keyboard.explain_why_prompt_must_wait(terminal.rows, terminal.id, "claude"):  # noqa: ASYNC110
                 await asyncio.sleep(0.02)
     typed_before = terminal.logged("got")
-    monkeypatch.setattr(keyboard, "START_SECS", DEADLINE_S)
+    monkeypatch.setattr(typing_attempt, "START_SECS", DEADLINE_S)
     screen = terminal.rows.screens.read_screen
     looks = []
 
@@ -202,7 +204,7 @@ async def test_agent_that_ends_at_enter_has_taken_only_a_command(terminal, text,
 
 @pytest.mark.slow
 async def test_agent_of_the_users_own_is_typed_into_if_it_runs_a_known_program(terminal, monkeypatch):
-    monkeypatch.setattr(keyboard, "START_SECS", 1.0)
+    monkeypatch.setattr(typing_attempt, "START_SECS", 1.0)
     (terminal.folder / "claude").write_text(PUPPET)
     await terminal.start(sys.executable, "claude", BOX, "hello ", BOX)
     assert await terminal.prompt("hello", "mine") == DeliveryResult(DeliveryStatus.DELIVERED)
