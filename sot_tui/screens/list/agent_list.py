@@ -18,9 +18,9 @@ from textual.message import Message
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import accepted, entry_rows, layout, titles
+from sot_tui.screens.list import accepted, arranging, entry_rows, titles
+from sot_tui.screens.list.arranging import AgentListRow, ListRowKind
 from sot_tui.screens.list.entry_text import EntryTextCache, has_size
-from sot_tui.screens.list.layout import AgentListRow, ListRowKind
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ class AgentList(LineList):
         self._sort_keys: dict[str, SortKey] = {}
         self._ordered: list[AgentListRow] = []
         self._slots: list[AgentListRow] = []
-        self._arranger = layout.AgentListRowArranger()
+        self._arranger = arranging.AgentListRowArranger()
         self._texts = EntryTextCache()
         self._heights: dict[str, int] = {}
         """The desired height of each entry that needs more than one row."""
@@ -213,7 +213,7 @@ class AgentList(LineList):
         return heights
 
     def _list_row_at(self, row: int) -> AgentListRow:
-        return self._slots[row] if 0 <= row < len(self._slots) else layout.EMPTY
+        return self._slots[row] if 0 <= row < len(self._slots) else arranging.EMPTY
 
     def _get_line_key_and_spans_at_row(self, row: int, width: int) -> tuple[str | None, tuple[StyledTextSpan, ...]]:
         slot = self._list_row_at(row)

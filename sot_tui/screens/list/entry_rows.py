@@ -13,7 +13,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.list import layout, wording
+from sot_tui.screens.list import arranging, wording
 from sot_tui.screens.list.entry_text import join_word_and_notes
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
@@ -127,14 +127,14 @@ def count_rows_needed_for_entry(line: AgentListEntry, text: EntryText, columns: 
         return 1
     if line.sort_key.section is AgentListSection.NEEDS:
         rows = show.wrap_text(text.summary, max(1, columns.total - _count_indent(columns)))
-        return 1 + min(len(list(rows)), layout.MAX_SUMMARY_ROWS)
+        return 1 + min(len(list(rows)), arranging.MAX_SUMMARY_ROWS)
     if text.word:
         return 2
     return 2 if line.label.title and not columns.has_room_for_summaries else 1
 
 
 @lru_cache(_CACHED_ROWS)
-def render_entry_row(entry: EntryAppearance, slot: layout.AgentListRow) -> tuple[StyledTextSpan, ...]:
+def render_entry_row(entry: EntryAppearance, slot: arranging.AgentListRow) -> tuple[StyledTextSpan, ...]:
     """Render one screen row of an agent's list entry.
 
     The row is always exactly one cell narrower than the list, whatever untrusted text it contains.

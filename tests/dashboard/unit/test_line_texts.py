@@ -9,7 +9,7 @@ from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import entry_text, layout, titles, wording
+from sot_tui.screens.list import arranging, entry_text, titles, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
 from sot_tui.screens.terminals import heading, wall
@@ -154,8 +154,10 @@ async def test_pane_shows_a_question_that_is_not_in_the_terminal_and_draws_no_es
 
 
 def test_selected_need_is_shown_and_the_others_are_counted_if_they_do_not_fit():
-    rows = [layout.AgentListRow(layout.ListRowKind.LINE, layout.AgentListSection.NEEDS, str(at)) for at in range(9)]
-    shown = layout.AgentListRowArranger().arrange_rows(rows, 4, "8")
+    rows = [
+        arranging.AgentListRow(arranging.ListRowKind.LINE, arranging.AgentListSection.NEEDS, str(at)) for at in range(9)
+    ]
+    shown = arranging.AgentListRowArranger().arrange_rows(rows, 4, "8")
     assert [row.text or row.key for row in shown] == ["6 more need you ↑", "6", "7", "8"]
 
 

@@ -8,8 +8,8 @@ from hypothesis import given, strategies as st
 from sot_tui.engine.client import AnswerDialog, CommandOutcome, KeyPress, MarkTurnSeen, SendMessage, TerminalUnavailable
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values import RegistryLockPhase
-from sot_tui.screens.list import agent_list, layout
-from sot_tui.screens.list.layout import AgentListRow, ListRowKind
+from sot_tui.screens.list import agent_list, arranging
+from sot_tui.screens.list.arranging import AgentListRow, ListRowKind
 from sot_tui.screens.terminals import live, question
 from tests.support.screens.pictures import assert_snapshot
 from tests.support.screens.scenes import MANY_AGENTS, TYPICAL_AGENTS, Scene, click_words, open_scene, press, terminal
@@ -95,7 +95,7 @@ async def test_needs_stay_visible_when_the_cursor_is_at_the_end(size):
 @given(st.lists(st.sampled_from(AgentListSection), min_size=1, max_size=60), st.integers(1, 50), st.data())
 def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections, height, data):
     lines = [AgentListRow(ListRowKind.LINE, one, f"k{at}") for at, one in enumerate(sorted(sections))]
-    rows = layout.AgentListRowArranger()
+    rows = arranging.AgentListRowArranger()
     for chosen in data.draw(st.lists(st.sampled_from(lines), max_size=4)):
         slots = rows.arrange_rows(lines, height, chosen.key)
         seen = [slot.key for slot in slots if slot.kind is ListRowKind.LINE]
@@ -322,7 +322,7 @@ def test_folded_list_shows_no_heading_without_a_line(needs, working, quiet, heig
         )
         for at in range(count)
     ]
-    kinds = [slot.kind for slot in layout.AgentListRowArranger().arrange_rows(lines, height, lines[0].key)]
+    kinds = [slot.kind for slot in arranging.AgentListRowArranger().arrange_rows(lines, height, lines[0].key)]
     assert (ListRowKind.HEADING, ListRowKind.FOLD) not in pairwise(kinds)
 
 

@@ -7,7 +7,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.fleet.agent_keys import make_conversation_key
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.screens import show
-from sot_tui.screens.list import layout
+from sot_tui.screens.list import arranging
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -73,9 +73,10 @@ async def test_no_line_moves_when_an_activity_grows():
 def test_crowded_list_drops_an_old_answer_before_an_activity():
     sections = [AgentListSection.NEEDS] * 7 + [AgentListSection.WORKING] * 5 + [AgentListSection.QUIET] * 2
     lines = [
-        layout.AgentListRow(layout.ListRowKind.LINE, section, f"k{at}", rows=2) for at, section in enumerate(sections)
+        arranging.AgentListRow(arranging.ListRowKind.LINE, section, f"k{at}", rows=2)
+        for at, section in enumerate(sections)
     ]
-    slots = layout.AgentListRowArranger().arrange_rows(lines, 30, "k0")
+    slots = arranging.AgentListRowArranger().arrange_rows(lines, 30, "k0")
     assert sum(slot.part for slot in slots) == 12
     assert len(slots) <= 30
 
