@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 
 _MAX_DEPTH = 3
+_MAX_WORD_LENGTH = 12
+"""A longer word counts as several, so that a difference at its end can be shown."""
 
 
 class LineTitle(NamedTuple):
@@ -43,15 +45,35 @@ class LineTitle(NamedTuple):
         return show.cell_width(self.prefix + "".join(self.parts) + self.suffix)
 
     def fit_title(self, cells: int) -> str:
-        """Shorten the title. Words that it shares with other titles go first, if they would hide the rest."""
+        """Cut the title at its end. If that would hide what tells it from another, words that they share go first."""
         *shared, own = self.parts
-        wanted = min(show.cell_width(own), cells // 2)
-        for at in sorted(range(len(shared)), key=lambda at: -len(shared[at])):
-            words = _split_words(shared[at])
-            while len(words) > 1 and show.cell_width("".join(shared)) + wanted > cells:
-                words.pop()
-                shared[at] = "".join(words).rstrip() + show.ELLIPSIS
+        if shared and show.cell_width("".join(self.parts)) > cells:
+            telling_cells = show.cell_width(_split_words(own)[0].rstrip() + show.ELLIPSIS)
+            if show.cell_width("".join(shared)) + telling_cells > cells:
+                own_cells = min(show.cell_width(own), max(telling_cells, cells // 2))
+                shared = [_shorten_shared_parts(shared, cells - own_cells)]
         return show.fit_to_width("".join(shared) + own, cells).rstrip()
+
+
+def shorten_titles(titles: Mapping[str, str], cells: int) -> dict[str, str]:
+    """Return each title sanitised and at most `cells` wide. It is cut at the end, unless that makes two alike."""
+    texts = {key: show.sanitize(title) for key, title in titles.items()}
+    parts = _split_where_they_differ(frozenset(texts.values()))
+    return {key: LineTitle(parts[text]).fit_title(cells) for key, text in texts.items()}
+
+
+def _shorten_shared_parts(parts: Sequence[str], cells: int) -> str:
+    """Drop words from the ends of the parts, longest part first. A part's first word tells it from other titles."""
+    kept = list(parts)
+    for at in sorted(range(len(kept)), key=lambda at: -len(kept[at])):
+        words = _split_words(kept[at])
+        while len(words) > 1 and show.cell_width("".join(kept)) > cells:
+            words.pop()
+            kept[at] = "".join(words).rstrip() + show.ELLIPSIS
+    if len(kept) > 1 and show.cell_width("".join(kept)) > cells:
+        kept[0] = show.ELLIPSIS  # all the similar titles begin with it
+    text = "".join(kept)
+    return text if show.cell_width(text) <= cells else show.fit_to_width(text, max(1, cells)).rstrip()
 
 
 def put_followers_below(
@@ -139,12 +161,15 @@ def _tell_apart(twins: Sequence[AgentListEntry]) -> dict[str, str]:
 
 
 def _split_words(text: str) -> list[str]:
-    """Return each word with the gap after it. A part of a path is a word, as is a character of a gapless script."""
+    """Return each word with the gap after it.
+
+    A part of a path or of an identifier is a word, as is a character of a gapless script.
+    """
     gapless = r"\u2e80" if text.isascii() else r"\u2e80-\ud7af"  # the range takes 10 ms to compile
-    return re.findall(rf"[{gapless}]|[^\s/{gapless}]+[\s/]*|[\s/]+", text)
+    return re.findall(rf"[{gapless}]|[^\s/_{gapless}-]{{1,{_MAX_WORD_LENGTH}}}[\s/_-]*|[\s/_-]+", text)
 
 
-@lru_cache(1)  # lines change their order far more often than their titles
+@lru_cache(2)  # for the list and the rail, whose lines change their order far more often than their titles
 def _split_where_they_differ(titles: frozenset[str]) -> dict[str, tuple[str, ...]]:
     """Split each title before every word at which it parts from another title with the same beginning."""
     starts = {}
@@ -154,7 +179,8 @@ def _split_where_they_differ(titles: frozenset[str]) -> dict[str, tuple[str, ...
         words = _split_words(title)
         starts[title] = [0, *accumulate(map(len, words[:-1]))]
         for at, word in zip(starts[title], words, strict=False):
-            continuations[title[:at]].add(word)
+            continuations[title[:at]].add(word.rstrip())
+        continuations[f"{title} "].add("")  # a longer title parts from this one where this one ends
     parts = {}
     for title in titles:
         cuts = [at for at in starts[title][1:] if len(continuations[title[:at]]) > 1]

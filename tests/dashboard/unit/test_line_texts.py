@@ -212,3 +212,20 @@ def test_escape_in_text_is_shown_as_a_symbol(render):
     show._sanitize_cached.cache_clear()
     assert "␛" in render(HOSTILE)
     assert "\x1b" not in render(HOSTILE)
+
+
+@pytest.mark.parametrize(
+    "shortened",
+    [
+        {
+            "Add tests for cart and coupons": "Add tests for cart…",
+            "Add tests for tax and refunds": "Add tests for tax a…",
+        },
+        {"Write the missing tests for cart": "Write the…cart", "Write the missing tests for tax": "Write the…tax"},
+        {"Write the missing tests": "Write the missing t…", "Write the missing tests again": "Write the…again"},
+        {"test_rounding_of_prices_up": "test_rounding_of_…up", "test_rounding_of_prices_down": "test_rounding_…down"},
+        {"Short": "Short", "": "", "\x1b[2J": "␛[2J"},
+    ],
+)
+def test_titles_are_cut_at_the_end_unless_that_makes_two_alike(shortened):
+    assert titles.shorten_titles({title: title for title in shortened}, 20) == shortened
