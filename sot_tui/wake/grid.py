@@ -11,7 +11,6 @@ Each row also caches an immutable copy of itself, so readers can detect an uncha
 
 from __future__ import annotations
 
-from collections import deque
 from typing import TYPE_CHECKING, Any
 
 from pyte.screens import Cursor
@@ -28,16 +27,9 @@ from sot_tui.wake.movements import (
     CursorMovements,
     SavedCursor,
 )
-from sot_tui.wake.screen_rows import (
-    GridRow,
-    HistoryEntry,
-    LazyGridRow,
-    erase_split_wide_char,
-    history_entry_to_row,
-    resize_row,
-    row_to_history_entry,
-    snapshot_row,
-)
+from sot_tui.wake.resizing import ScreenContents, ScreenResizer
+from sot_tui.wake.screen_rows import GridRow, LazyGridRow, erase_split_wide_char, snapshot_row
+from sot_tui.wake.scrollback import Scrollback
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -46,8 +38,6 @@ _LINE_DRAWING = dict(zip(range(0x5F, 0x7F), "\u00a0◆▒␉␌␍␊°±␤␋�
 """The VT100 line drawing character set."""
 _MAX_CELL_CODE_POINTS = 32
 """Maximum code points in one cell. The longest emoji in use has ten; anything longer is stacked accents."""
-_HISTORY_CELLS = 8192
-"""How many distinct cells the history may keep alive: about 2 MiB."""
 _LINE_CHARS = 4
 """Maximum characters per column of a line that is stored as text. A longer line takes less memory as cells."""
 
@@ -64,10 +54,8 @@ class ScreenGrid(CursorMovements):
 
     def __init__(self, columns: int, lines: int, history: int) -> None:
         self.palette = CellPalette()
-        self.history: deque[HistoryEntry] = deque(maxlen=max(0, history))
-        """The rows that have scrolled off the top of the main screen."""
-        self.history_total = 0
-        """How many rows have scrolled off in total, minus those that came back."""
+        self.history = Scrollback(max(0, history), max(1, columns), self.palette)
+        self.resizer = ScreenResizer(self.history)
         super().__init__(max(1, columns), max(1, lines))
 
     # -- the whole screen ---------------------------------------------------------------------------------------------
@@ -80,11 +68,11 @@ class ScreenGrid(CursorMovements):
         self.style = self.palette.plain
         self.rows = self._create_blank_rows(self.lines, BLANK)
         self.main_rows: list[GridRow] | None = None
-        """The main screen's rows while the alternate screen is active."""
+        """The main screen's rows while the alternate screen is active. They keep their size until they are back."""
         self._main_cursor: SavedCursor | None = None
         """The main screen's cursor, as saved by mode 1049."""
-        self._main_y = 0
-        """The cursor's row when the main screen was left."""
+        self._main_position = (0, 0)
+        """The cursor's column and row when the main screen was left."""
         self.modes = {WRAP, CURSOR}
         """The modes that are set: DEC private modes by their number, ANSI modes by their negated number."""
         self.tabstops = set(range(_TAB_WIDTH, self.columns, _TAB_WIDTH))
@@ -119,11 +107,7 @@ class ScreenGrid(CursorMovements):
         return ["".join([cell.data for cell in row.cells]) for row in self.rows]
 
     def resize(self, lines: int | None = None, columns: int | None = None) -> None:
-        """Resize the screen. Rows are truncated or padded, never reflowed, and the cursor stays on the screen.
-
-        When it shrinks, the rows below the cursor are dropped first, and then the top rows move into history. When it
-        grows, rows come back from history.
-        """
+        """Resize the active screen, and reset the scroll region."""
         lines = max(1, lines or self.lines)
         columns = max(1, columns or self.columns)
         if (lines, columns) == (self.lines, self.columns):
@@ -131,46 +115,12 @@ class ScreenGrid(CursorMovements):
         self.tabstops |= {stop for stop in range(_TAB_WIDTH, columns, _TAB_WIDTH) if stop >= self.columns}
         self.columns = columns
         self.lines = lines
+        self.history.set_width(columns)
         cursor = self.cursor
-        if self.main_rows is None:
-            self.rows, cursor.y = self._fit_rows_to_screen_size(self.rows, cursor.y, is_main=True)
-        else:
-            self.rows, cursor.y = self._fit_rows_to_screen_size(self.rows, cursor.y, is_main=False)
-            self.main_rows, y = self._fit_rows_to_screen_size(self.main_rows, self._main_y, is_main=True)
-            if self._main_cursor:
-                self._main_cursor = self._main_cursor._replace(y=y)
-            self._main_y = y
-        cursor.x = min(cursor.x, columns)  # a cursor that was further right now has a pending wrap
+        fit = self.resizer.fit_main if self.main_rows is None else self.resizer.fit_alternate
+        self.rows, cursor.x, cursor.y = fit(ScreenContents(self.rows, cursor.x, cursor.y), columns, lines)
         self._top = 0
         self._bottom = lines - 1
-
-    def _fit_rows_to_screen_size(self, rows: list[GridRow], y: int, *, is_main: bool) -> tuple[list[GridRow], int]:
-        """Fit `rows` to the current screen size. Return them and the new index of the cursor's row."""
-        y = min(y, len(rows) - 1)
-        # Shrinking drops the rows below the cursor before any at the top. Growing takes rows back from the history
-        # before it adds blank ones. Only the main screen has a history.
-        surplus = len(rows) - self.lines
-        if surplus > 0:
-            from_below = min(surplus, len(rows) - 1 - y)
-            del rows[len(rows) - from_below :]
-            if from_below:
-                rows[-1].clear_wrap_flag()
-            from_above = surplus - from_below
-            if is_main:
-                for row in rows[:from_above]:
-                    self._add_to_history(row)
-            del rows[:from_above]
-            y -= from_above
-        else:
-            restored = min(-surplus, len(self.history)) if is_main else 0
-            newest_first = [history_entry_to_row(self.history.pop(), self.palette) for _ in range(restored)]
-            rows = newest_first[::-1] + rows
-            self.history_total -= restored
-            y += restored
-            rows += [GridRow([]) for _ in range(self.lines - len(rows))]
-        for row in rows:
-            resize_row(row, self.columns)
-        return rows, y
 
     # -- text ---------------------------------------------------------------------------------------------------------
 
@@ -346,7 +296,7 @@ class ScreenGrid(CursorMovements):
         rows[-1].clear_wrap_flag()
         rows.append(LazyGridRow(line, style.attributes, self.palette, self.columns))
         if self.main_rows is None:
-            self._add_to_history(rows[0])
+            self.history.append(rows[0])
         del rows[0]
         return True
 
@@ -389,7 +339,7 @@ class ScreenGrid(CursorMovements):
         # Only rows that leave the top of the main screen go into the history.
         if top == 0 and self.main_rows is None:
             for row in self.rows[:count]:
-                self._add_to_history(row)
+                self.history.append(row)
         self._delete_rows(top, bottom, count, fill)
 
     def _delete_rows(self, top: int, bottom: int, count: int, fill: Cell) -> None:
@@ -412,20 +362,8 @@ class ScreenGrid(CursorMovements):
         """Mark the row above `y` as not wrapped, because its continuation was erased or moved."""
         if y:
             self.rows[y - 1].clear_wrap_flag()
-        elif self.main_rows is None and self.history:
-            cells_created, line, joined, attributes = self.history[-1]
-            if joined:
-                self.history[-1] = (cells_created, line, 0, attributes)
-
-    def _add_to_history(self, row: GridRow) -> None:
-        """Add a row to the scrollback, and drop the oldest rows if the scrollback holds too many cells."""
-        cells_created = self.palette.cells_created
-        history = self.history
-        history.append(row_to_history_entry(row, cells_created))
-        self.history_total += 1
-        # An entry begins with the palette's cell count at the time that it was added.
-        while history and cells_created - history[0][0] > _HISTORY_CELLS:
-            history.popleft()
+        elif self.main_rows is None:
+            self.history.end_last_line()
 
     # -- editing ------------------------------------------------------------------------------------------------------
 
@@ -523,15 +461,23 @@ class ScreenGrid(CursorMovements):
             if with_cursor:
                 self._main_cursor = self._snapshot_cursor_state()
             self.main_rows = self.rows
-            self._main_y = self.cursor.y
+            self._main_position = (self.cursor.x, self.cursor.y)
             self.rows = self._create_blank_rows(self.lines, BLANK)
         elif not to_alternate:
+            if self.main_rows is not None:
+                self._restore_main_rows(self.main_rows)
             if with_cursor and self._main_cursor:
                 self._apply_saved_cursor(self._main_cursor)
-            if self.main_rows is not None:
-                self.rows = self.main_rows
-                self.main_rows = None
-                self._cancel_pending_wrap()
+
+    def _restore_main_rows(self, rows: list[GridRow]) -> None:
+        if (len(rows), len(rows[0].cells)) != (self.lines, self.columns):
+            rows, x, y = self.resizer.fit_main(ScreenContents(rows, *self._main_position), self.columns, self.lines)
+            self.resizer.forget_cut_text()
+            if self._main_cursor:
+                self._main_cursor = self._main_cursor._replace(x=x, y=y)
+        self.rows = rows
+        self.main_rows = None
+        self._cancel_pending_wrap()
 
     def clear_screen_and_home_cursor(self) -> None:
         """Erase the screen and home the cursor, as DECCOLM does, but without changing the width."""

@@ -26,6 +26,12 @@ class GridRow:
         self.joined = 0
         """How many of its cells belong to a line that continues on the next row. 0 if readers should not join them."""
 
+    def copy(self) -> GridRow:
+        row = GridRow(self.cells.copy())
+        row.wrapped = self.wrapped
+        row.joined = self.joined
+        return row
+
     def clear_wrap_flag(self) -> None:
         """Mark the row as not wrapping onto the next one."""
         self.wrapped = False
@@ -114,6 +120,13 @@ def row_to_history_entry(row: GridRow, cells_created: int) -> HistoryEntry:
             length -= step
         step //= 2
     return cells_created, tuple(cells[:length]), row.joined, PLAIN
+
+
+def fits_in_row(entry: HistoryEntry, columns: int) -> bool:
+    """Return whether a history entry ends its line, and is at most `columns` wide."""
+    _, line, joined, _ = entry
+    length = len(SGR_PATTERN.sub("", line)) if isinstance(line, str) else len(line)
+    return not joined and length <= columns
 
 
 def history_entry_to_row(entry: HistoryEntry, palette: CellPalette) -> GridRow:

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
+from sot_tui.wake.input_start import LineBeforeInput
 from sot_tui.wake.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE, ORIGIN, WRAP
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.wake.cells import Cell
     from sot_tui.wake.grid import ScreenGrid
 
 FOCUS = 1004
@@ -88,8 +88,7 @@ class SequenceInterpreter:
         self._now = 0.0
         self._frame_started_at: float | None = None
         """When the current synchronized frame began, or None."""
-        self._line_before_input: tuple[int, tuple[Cell, ...]] | None = None
-        """The number in the history, and the cells, of the row above the one on which a line editor last began."""
+        self._line_before_input: LineBeforeInput | None = None
         self._csi_cache: dict[str, tuple[Callable[..., None], tuple[object, ...]]] = {}
         self._build_handler_tables()
 
@@ -337,8 +336,7 @@ class SequenceInterpreter:
         grid = self._grid
         if number == PASTE and is_on and grid.cursor.x == 0 and grid.cursor.y > 0:
             # A line editor asks for bracketed pastes anew, just before it prints each prompt.
-            above = grid.cursor.y - 1
-            self._line_before_input = (grid.history_total + above, tuple(grid.rows[above].cells))
+            self._line_before_input = LineBeforeInput.read_above_cursor(grid)
         if number in _FLAGS:
             self._record_mode(number, is_on=is_on)
         elif number == SYNCHRONIZED:

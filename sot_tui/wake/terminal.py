@@ -10,7 +10,6 @@ limits. It does no I/O: the process that owns the agent's pseudo-terminal passes
 
 from __future__ import annotations
 
-from operator import eq
 from typing import NamedTuple
 
 from sot_tui.wake.cells import Cell, CellPalette
@@ -91,6 +90,7 @@ class TerminalEmulator(SequenceInterpreter):
         self._expire_synchronized_frame(now)
         self._is_dirty = True
         self._chunk_ends_frame = data.endswith(b"\x1b[?2026l")
+        self._grid.resizer.forget_cut_text()
         self._tokenizer.feed(data)
 
     def has_only_drawing_sequences(self, data: bytes) -> bool:
@@ -129,23 +129,24 @@ class TerminalEmulator(SequenceInterpreter):
     @property
     def history_length(self) -> int:
         """The number of rows stored in the scrollback history."""
-        return len(self._grid.history)
+        return self._grid.history.count_rows()
 
     @property
     def total_rows_scrolled_off(self) -> int:
         """The total number of rows that have ever scrolled off the screen.
 
-        Callers use it to number history rows, so that a row keeps its number when older ones are dropped.
+        Callers use it to number history rows, so that a row keeps its number when older ones are dropped. A change of
+        width numbers the rows anew.
         """
-        return self._grid.history_total
+        return self.history_length + self._grid.history.dropped_rows
 
     def get_history_rows(self, start: int, stop: int) -> list[tuple[Cell, ...]]:
         """Return a range of history rows (0 is the oldest), fitted to the screen's width."""
         grid = self._grid
         palette = CellPalette()  # creating cells in the grid's own palette would evict history rows
         rows = []
-        for index in range(max(0, start), min(stop, len(grid.history))):
-            row = history_entry_to_row(grid.history[index], palette)
+        for entry in grid.history.read_entries(start, stop):
+            row = history_entry_to_row(entry, palette)
             resize_row(row, grid.columns)
             rows.append(tuple(row.cells))
         return rows
@@ -155,10 +156,8 @@ class TerminalEmulator(SequenceInterpreter):
 
         The count is 0 for a row that did not wrap, or that is wider than the screen's current width.
         """
-        history = self._grid.history
-        columns = self._grid.columns
-        joined = [history[index][2] for index in range(max(0, start), min(stop, len(history)))]
-        return [count if count <= columns else 0 for count in joined]
+        grid = self._grid
+        return [joined if joined <= grid.columns else 0 for _, _, joined, _ in grid.history.read_entries(start, stop)]
 
     def _expire_synchronized_frame(self, now: float) -> None:
         if self._frame_started_at is not None and now - self._frame_started_at >= _SYNCHRONIZED_S:
@@ -186,17 +185,8 @@ class TerminalEmulator(SequenceInterpreter):
         )
         # A redraw that changes nothing keeps the revision.
         if fields != previous[: len(fields)]:
-            self._snapshot = ScreenSnapshot(*fields, previous.revision + 1, self._find_input_row())
-
-    def _find_input_row(self) -> int:
-        if self._line_before_input is None:
-            return 0
-        grid = self._grid
-        number, cells = self._line_before_input
-        row = number - grid.history_total
-        # Once the screen was cleared and redrawn, a draft may stand there.
-        is_in_place = 0 <= row < grid.lines and all(map(eq, grid.rows[row].cells, cells))
-        return row + 1 if is_in_place else 0
+            input_row = self._line_before_input.find_row_below(grid) if self._line_before_input else 0
+            self._snapshot = ScreenSnapshot(*fields, previous.revision + 1, input_row)
 
     def _begin_synchronized_frame(self) -> None:
         if not self._chunk_ends_frame:  # otherwise the frame completes before anyone can read the screen

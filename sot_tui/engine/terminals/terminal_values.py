@@ -76,6 +76,8 @@ class TerminalSnapshot(NamedTuple):
     """Seconds since the last such input; None if there was none."""
     signs: TerminalStatus = NO_TERMINAL_STATUS
     intake: InputIntake = TAKEN_IN
+    reflows: bool = False
+    """Whether narrowing the terminal keeps its text. One that release 0.6 or older started cuts its lines."""
 
 
 class ScrollbackPage(NamedTuple):

@@ -148,6 +148,9 @@ class AgentRun:
         self.sized_by = client_name
         if (columns, lines) == self.size or self._is_drained:
             return
+        if self.should_read_output:
+            self.read_output()  # it was written for the old size
+        self.input_watch.record_resize()
         self.size = (columns, lines)
         self.child.resize(columns, lines)
         self.recording.record_resize(columns, lines)

@@ -165,6 +165,7 @@ class CapsuleClient:
                 person_s=None if user_idle_s is None else float(user_idle_s),
                 signs=status,
                 intake=InputIntake(**{name: intake[name] for name in InputIntake._fields if name in intake}),
+                reflows=first.get("reflows") is True,
             )
         except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error

@@ -40,8 +40,14 @@ class _CursorLine(NamedTuple):
     text: str
     """What stands before the cursor."""
     is_cursor_visible: bool
+    columns: int
 
     def adds_nothing_to(self, earlier: _CursorLine) -> bool:
+        if self.columns != earlier.columns:
+            # The same text may now be wrapped elsewhere, so that the row holds more or less of its end.
+            shorter, longer = sorted((self.text.strip(), earlier.text.strip()), key=len)
+            if longer.endswith(shorter):
+                return True
         return self.is_cursor_visible == earlier.is_cursor_visible and earlier.text.startswith(self.text)
 
 
@@ -96,4 +102,5 @@ class InputEcho(NamedTuple):
 
 
 def _read_cursor_line(screen: ScreenSnapshot) -> _CursorLine:
-    return _CursorLine(join_cell_text(screen.rows[screen.cursor_y][: screen.cursor_x]), screen.cursor_visible)
+    text = join_cell_text(screen.rows[screen.cursor_y][: screen.cursor_x])
+    return _CursorLine(text, screen.cursor_visible, screen.columns)

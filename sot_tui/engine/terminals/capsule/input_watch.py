@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from sot_tui.wake.terminal import ScreenSnapshot
 
 _ESC = b"\x1b"
+RESIZE_SECS = 1.0
+"""The wait for a redraw after a resize, which may have cut a draft off the screen. Some programs redraw nothing."""
 
 
 class _RevocableText(NamedTuple):
@@ -34,6 +36,7 @@ class InputWatch:
         self._revocable: _RevocableText | None = None
         self._was_taken_back = False
         self._redrawn_by = 0.0
+        self._resize_drawn_by = 0.0
 
     def record_input(self, data: bytes, screen: ScreenSnapshot, *, by_user: bool, is_revocable: bool = False) -> None:
         self._revocable = _RevocableText(data, self._echo) if is_revocable else None
@@ -43,7 +46,11 @@ class InputWatch:
         is_ours = not by_user and data != _ESC
         self._echo = self._echo.after_input(data, screen, self._clock.monotonic(), is_ours=is_ours)
 
+    def record_resize(self) -> None:
+        self._resize_drawn_by = self._clock.monotonic() + RESIZE_SECS
+
     def record_output(self) -> None:
+        self._resize_drawn_by = 0.0
         # What an agent prints before it has read the input is no reaction to it.
         if self._echo.is_silent and not self._child.unread_input_byte_count:
             self._echo = self._echo._replace(is_silent=False)
@@ -67,7 +74,7 @@ class InputWatch:
             self._redrawn_by = now + KEY_SECS
         return InputIntake(
             is_reading=is_reading,
-            is_shown=self._echo.is_shown(screen, now) and now >= self._redrawn_by,
+            is_shown=self._echo.is_shown(screen, now) and now >= max(self._redrawn_by, self._resize_drawn_by),
             silent_secs=now - self._echo.read_at if self._echo.is_silent else None,
             is_ours=self._echo.is_ours,
             is_shortcut=self._echo.is_shortcut,

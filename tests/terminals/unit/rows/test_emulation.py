@@ -54,7 +54,7 @@ def test_output_around_a_resize_is_drawn_at_the_size_of_each_part() -> None:
     screen = emulation.get_screen_snapshot(0)
     assert (screen.columns, screen.lines) == (20, 3)
     assert text(screen)[2] == " " * 19 + "y"
-    assert "x" not in "".join(text(screen))
+    assert "".join(text(screen)).split() == ["x", "y"]
 
 
 def test_reader_gets_only_the_rows_changed_since_it_last_read() -> None:

@@ -453,7 +453,7 @@ def test_history_rows_follow_the_width_of_the_screen() -> None:
     terminal = TerminalEmulator(4, 1)
     terminal.feed("ab日\r\nc\r\n".encode(), now=0.0)
     terminal.resize(3, 1)
-    assert ["".join([cell.data for cell in row]) for row in terminal.get_history_rows(0, 9)] == ["ab ", "c  "]
+    assert ["".join([cell.data for cell in row]) for row in terminal.get_history_rows(0, 9)] == ["ab ", "日 ", "c  "]
 
 
 def test_fewer_rows_keep_the_cursor_inside_and_move_rows_into_history() -> None:
@@ -478,9 +478,9 @@ def test_row_that_returns_from_history_keeps_its_length() -> None:
     assert rows(terminal.snapshot(now=0.0)) == "a|Q|c"
 
 
-def test_fewer_columns_keep_the_cursor_inside_and_leave_no_half_character() -> None:
+def test_narrower_alternate_screen_keeps_the_cursor_inside_and_leaves_no_half_character() -> None:
     terminal = TerminalEmulator(COLUMNS, 3)
-    terminal.feed("123456789日\x1b[15C\x1b7".encode(), now=0.0)
+    terminal.feed("\x1b[?1049h123456789日\x1b[15C\x1b7".encode(), now=0.0)
     terminal.resize(10, 3)
     screen = terminal.snapshot(now=0.0)
     assert (rows(screen), screen.cursor_x) == ("123456789", 9)
@@ -605,20 +605,17 @@ def test_last_history_row_is_no_longer_wrapped_once_the_screen_below_is_cleared(
     assert wrapped(b"abcdefghij\x1b[H\x1b[2J", lines=2) == ((0, 0), [0])
 
 
-def test_wrapped_row_ends_where_it_was_wrapped_after_the_screen_is_widened() -> None:
-    assert wrapped(b"ab  efgh\r\n1\r\n2\r\n3", (6, 3)) == ((0, 0, 0), [4, 0])
-    assert wrapped(b"ab  ef", (6, 4)) == ((4, 0, 0, 0), [])
+def test_wrapped_row_of_the_alternate_screen_ends_where_it_was_wrapped_after_widening() -> None:
+    assert wrapped(b"\x1b[?1049hab  ef", (6, 4)) == ((4, 0, 0, 0), [])
 
 
-def test_row_cut_by_a_narrower_screen_joins_nothing() -> None:
-    assert wrapped(b"abcdef", (3, 4)) == ((0, 0, 0, 0), [])
-    assert wrapped(b"abcdefghij", (4, 1), (3, 1)) == ((0,), [0, 0])
-    assert wrapped(b"abcdefghij", (4, 1), (3, 1), (4, 1)) == ((0,), [4, 4])
+def test_row_cut_by_a_narrower_alternate_screen_joins_nothing() -> None:
+    assert wrapped(b"\x1b[?1049habcdef", (3, 4)) == ((0, 0, 0, 0), [])
 
 
 def test_rows_that_return_from_history_are_still_wrapped() -> None:
     assert wrapped(b"abcdefghij", (4, 1), (4, 3)) == ((4, 4, 0), [])
-    assert wrapped(b"abcdefghij\x1b[2A", (4, 1), (4, 3)) == ((0, 0, 0), [])
+    assert wrapped(b"abcdefghij\x1b[2A", (4, 1), b"a", (4, 3)) == ((0, 0, 0), [])
 
 
 @pytest.mark.parametrize(("columns", "lines"), [(2, 2), (2, 1)])
