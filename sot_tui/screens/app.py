@@ -225,8 +225,13 @@ class SotApp(PatchedApp):
     async def _reload_drafts(self, machine: str = "") -> None:
         previous_count = len(self.dashboard.drafts.list_unsent())
         await self.dashboard.drafts.load_stored_drafts(machine=machine)
+        self._discard_used_drafts()
         if len(self.dashboard.drafts.list_unsent()) != previous_count:
             self._refresh_status_lines()
+
+    def _discard_used_drafts(self) -> None:
+        for machine in self.dashboard.machines.values():
+            self.dashboard.drafts.discard_used_messages(machine.fleet.merges.values())
 
     def post_fleet_changed(self) -> None:
         self._fleet_update.schedule_update()
@@ -326,6 +331,7 @@ class SotApp(PatchedApp):
         if screens and screens[-1].postpone_fleet_update(self.post_fleet_changed):
             return
         self._load_drafts()
+        self._discard_used_drafts()
         self._update_window_title()
         self._announce_waiting_agents()
         self._show_toasts_for_new_pushes()

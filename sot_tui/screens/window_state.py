@@ -74,8 +74,6 @@ class DashboardState:
     drafts: DraftStore = field(init=False)
     machines: dict[str, MachineState] = field(init=False)
     """The state of each machine by its name. The dashboard's own is first, and its name is empty."""
-    unsent_answers: dict[str, str] = field(default_factory=dict)
-    """Answer text that was typed but not sent, by request id."""
     ticks: TickedOptions = field(default_factory=TickedOptions)
     keys: KeysReservedForDashboard = field(default_factory=KeysReservedForDashboard)
     key_warnings: tuple[str, ...] = ()

@@ -229,7 +229,7 @@ async def test_edit_is_a_draft_until_the_engine_has_stored_it():
         await opened.pilot.pause()
         dialog.dismiss()
         await opened.until(lambda: not dialog.is_attached)
-        await opened.until(lambda: [draft.text for draft in scene.drafts.values()] == ["b␛!?"])
+        await opened.until(lambda: "b␛!?" in [draft.text for draft in scene.drafts.values()])
         del scene.answers[ChangeTask]
         await opened.app.push_screen(dialog := EditTaskDialog(opened.app.machine_state, SECOND))
         await save("now")

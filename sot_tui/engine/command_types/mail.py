@@ -17,6 +17,7 @@ from sot_tui.engine.command_types.command import (
     ResultWithErrorField,
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.fleet.planned.conditions import StartCondition  # noqa: TC001  (decoding uses it)
 
 
 @frozen
@@ -261,6 +262,10 @@ class SavedDraft:
     """The handles that a broadcast has not reached; empty before the first attempt."""
     at: str = ""
     """The timestamp of the last change."""
+    when: StartCondition | None = None
+    """What a prompt is to wait for."""
+    merge_batch: str | None = None
+    """For a commit's message, the queued merge that is to use it. `left` then holds the agent's id."""
 
 
 @json_keys(errors="faults")

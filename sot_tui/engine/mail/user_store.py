@@ -15,13 +15,13 @@ import json
 import os
 import threading
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import json_file, paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.json_values import decode_stored
+from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
 from sot_tui.fleet import former_names, unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
@@ -271,7 +271,7 @@ class UserMailStore:
     def _write_draft(self, draft: SavedDraft) -> None:
         path = self._draft_path(draft.slot)
         json_file.JsonFile(self._disk, path).raise_if_newer_format()
-        self._replace_file(path, json.dumps(json_file.add_format_version(asdict(draft))).encode("ascii"))
+        self._replace_file(path, json.dumps(json_file.add_format_version(encode_value(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
         return f"{self.folder}/drafts/{_short_hash(slot)}.json"

@@ -25,6 +25,7 @@ from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.text_box.box import TextBox
+from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
@@ -112,7 +113,9 @@ class HandOverDialog(Dialog[Target | None]):
         self._plan = plan
         self._opened_at = monotonic()
         self._targets = list_targets(machine_state, line, accounts, plan.successors)
-        self._slot = f"{UNSENT_PROMPT}hand-over-{short_hash(plan.notes)}"
+        slot = f"{UNSENT_PROMPT}hand-over-{short_hash(plan.notes)}"
+        fresh = Draft(slot, about=f"Hand-over of {line.caption}", prefill=show.sanitize_for_editing(plan.prompt))
+        self._draft = FieldDraft(self.dashboard.drafts, fresh)
         self._is_sending = False
         self._choices = LineList(self._paint_target, id="accounts")
         self._field = TextBox(self.KEY_CONTEXT, tuple, id="hand-over-prompt")
@@ -127,8 +130,8 @@ class HandOverDialog(Dialog[Target | None]):
             yield KeyHintLine(KeyContext.ACCOUNT)
 
     def on_mount(self) -> None:
-        draft = self.dashboard.drafts.get(self._slot)
-        self._field.set_text(show.sanitize_for_editing(draft.text if draft else self._plan.prompt))
+        self._field.keep_as(self._draft)
+        self._field.move_cursor(self._field.document.end)
         self._choices.styles.height = len(self._targets)
         first = next(at for at, target in enumerate(self._targets) if not target.is_current)
         self._choices.set_line_keys([str(at) for at in range(len(self._targets))], first=str(first))
@@ -215,12 +218,11 @@ class HandOverDialog(Dialog[Target | None]):
         row = self._line.agent.row
         command = HandOverWork(row.id if row else "", self._target.successor, text, self._plan.notes)
         try:
-            await self._keep_draft(text)
             outcome = await self.machine_state.client.run_command(command)
         finally:
             self._is_sending = False
         if outcome.succeeded:
-            await self._keep_draft("")
+            self._draft.discard()
         elif self.is_open:
             self._show_error(outcome.message)
             return
@@ -239,17 +241,3 @@ class HandOverDialog(Dialog[Target | None]):
             self._show_error(await self._field.edit_in_editor(self.machine_state))
 
         self.start_worker(edit)
-
-    def action_back(self) -> None:
-        if not self._is_sending:
-            self.app.run_worker(self._keep_draft(self._field.text), exit_on_error=False)
-        self.dismiss()
-
-    async def _keep_draft(self, text: str) -> None:
-        drafts = self.dashboard.drafts
-        if text.strip() not in {"", self._plan.prompt}:
-            draft = drafts.get_or_add_draft(Draft(self._slot, about=f"Hand-over of {self._line.caption}"))
-            draft.text = text
-            await drafts.save(draft)
-        elif unwanted := drafts.get(self._slot):
-            await drafts.delete(unwanted)

@@ -1,4 +1,4 @@
-"""A dialog for answering an agent's request with free text. Text that fails to send is kept as a draft."""
+"""A dialog for answering an agent's request with free text. The text is a draft until it is sent."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import sending
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.prompts.recipients import make_draft_for_agent
+from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
 
@@ -39,7 +40,9 @@ class TextAnswerDialog(Dialog[bool]):
         self._line = line
         self._question = question
         self._request = question.request
-        self._slot = f"{UNSENT_PROMPT}answer-{question.request.id}"
+        # The request may be gone when the user returns, so the draft can also be sent as a prompt.
+        slot = f"{UNSENT_PROMPT}answer-{question.request.id}"
+        self._draft = FieldDraft(self.dashboard.drafts, make_draft_for_agent(line, slot, f"Answer for {line.caption}"))
         self._is_sending = False
 
     def compose(self) -> ComposeResult:
@@ -51,7 +54,7 @@ class TextAnswerDialog(Dialog[bool]):
             yield show.SanitizedTextWidget(
                 Content("\n").join(map(show.make_sanitized_content, (*options, f"{meaning}:"))), id="own-meaning"
             )
-            yield TextField(self.dashboard.unsent_answers.get(request.id, ""), id="own-text", compact=True)
+            yield TextField(id="own-text", compact=True, select_on_focus=False).keep_as(self._draft)
             yield show.SanitizedTextWidget(id="own-fault")
             yield KeyHintLine(KeyContext.ANSWER)
 
@@ -62,10 +65,6 @@ class TextAnswerDialog(Dialog[bool]):
                 action._replace(label="refuse and send") if action.name == "send" else action
                 for action in list_actions_for_key_hints(KeyContext.ANSWER)
             )
-
-    @on(Input.Changed)
-    def _remember_unsent_text(self, event: Input.Changed) -> None:
-        self.dashboard.unsent_answers[self._request.id] = event.value
 
     @on(Input.Submitted)
     def action_send(self) -> None:
@@ -84,15 +83,12 @@ class TextAnswerDialog(Dialog[bool]):
         finally:
             self._is_sending = False
         if outcome.succeeded:
-            machine_state.dashboard.unsent_answers.pop(self._request.id, None)
-            draft = machine_state.dashboard.drafts.get(self._slot)
-            if draft:
-                await machine_state.dashboard.drafts.delete(draft)
+            self._draft.discard()
             machine_state.show_command_result(outcome)
             if self.is_active:
                 self.dismiss(result=True)
             return
-        await self._save_draft(text, outcome.message)
+        self._draft.mark_failed(outcome.message)
         error = f"{outcome.message.removesuffix('.')}. Your text is in the drafts ({key_label_for('drafts')})"
         if self.is_open:
             self.set_widget_line("own-fault", error, "$error")
@@ -101,19 +97,4 @@ class TextAnswerDialog(Dialog[bool]):
             machine_state.show_error(error)
 
     def action_back(self) -> None:
-        """Close the dialog and save the text as a draft, since the request may be gone when the user returns."""
-        text = self.get_cached_child("own-text", Input).value.strip()
-        if not self._is_sending:
-            self.app.run_worker(self._save_draft(text), exit_on_error=False)
         self.dismiss(result=False)
-
-    async def _save_draft(self, text: str, error: str = "") -> None:
-        drafts = self.dashboard.drafts
-        about = f"Answer for {self._line.caption}"
-        draft = drafts.get_or_add_draft(make_draft_for_agent(self._line, self._slot, about))
-        draft.text = text
-        draft.send_error = error or draft.send_error
-        if text:
-            await drafts.save(draft)
-        else:
-            await drafts.delete(draft)

@@ -20,6 +20,7 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
+from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -111,15 +112,16 @@ class ProjectDialog(YesNoDialog[bool]):
         super().__init__(machine_state)
         self._question = question
         placeholders = {name: placeholder for name, (_, placeholder) in _FIELDS.items()}
+        self._drafts = {name: self._open_draft(name, value) for name, value in question.proposed._asdict().items()}
         self._fields = [
             _WrappingField(
-                show.sanitize_for_editing(value),
+                draft.text,
                 id=f"project-{name}",
                 placeholder=placeholders[name],
                 compact=True,
                 highlight_cursor_line=False,
             )
-            for name, value in question.proposed._asdict().items()
+            for name, draft in self._drafts.items()
         ]
         if question.finds_untested:
             when = "untested"
@@ -129,6 +131,13 @@ class ProjectDialog(YesNoDialog[bool]):
             when = "merge"
         options = _WHEN[:2] if question.finds_untested is None else _WHEN
         self._when = RadioGroup(options, when, lambda _: None, self._leave_choice)
+
+    def _open_draft(self, name: str, proposed: str) -> FieldDraft:
+        folder = self._question.folder
+        label, _ = _FIELDS[name]
+        about = f"{label} for {os.path.basename(folder)}"
+        suggestion = show.sanitize_for_editing(proposed)
+        return FieldDraft.open(self.machine_state, name, folder, about=about, suggestion=suggestion)
 
     def _get_field(self, offer: OfferedStep) -> _WrappingField:
         return self._fields[ProjectRecipe._fields.index("setup" if offer.setting == "setup" else "check")]
@@ -140,6 +149,7 @@ class ProjectDialog(YesNoDialog[bool]):
         title = self.machine_state.prefix_title_with_machine(
             f"Set up {os.path.basename(self._question.folder)} like this?"
         )
+        title = note_restored(title, *self._drafts.values())
         with Vertical(classes="frame"):
             yield show.SanitizedTextWidget(show.make_sanitized_content(title, "b"))
             yield show.SanitizedTextWidget(show.make_sanitized_content(_EXPLANATION, "$second"), id="project-note")
@@ -195,7 +205,8 @@ class ProjectDialog(YesNoDialog[bool]):
 
     def on_mount(self) -> None:
         self._show_added_offers()
-        for field in self._fields:
+        for field, draft in zip(self._fields, self._drafts.values(), strict=True):
+            field.keep_as(draft)
             field.move_cursor(field.document.end)
 
     def refresh_on_clock_tick(self) -> None:
@@ -253,7 +264,10 @@ class ProjectDialog(YesNoDialog[bool]):
         outcome = await self.machine_state.client.run_command(command)
         if not outcome.succeeded:
             self._show_error(outcome.message)
-        elif self.is_active:
+            return
+        for draft in self._drafts.values():
+            draft.discard()
+        if self.is_active:
             self.dismiss(result=True)
             self.machine_state.show_command_result(outcome)
             # The engine tries a new check on the base branch. The app owns the worker, because the result comes after

@@ -128,7 +128,7 @@ class PushSetupDialog(ConfirmDialog):
         self.address = saved_address or f"{SERVER}/sot-{os.urandom(10).hex()}"
 
     def on_mount(self) -> None:
-        """Add the address field below the question."""
+        """Add the address field below the question. The address is a secret, so it is never kept as a draft."""
         self.mount(TextField(self.address, id="address", compact=True), after="#confirm-question")
 
     @on(Input.Changed)

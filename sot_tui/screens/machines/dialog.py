@@ -17,6 +17,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.mail import editor
+from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -218,12 +219,13 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
 
     def __init__(self, machine_state: MachineState, suggestion: str) -> None:
         super().__init__(machine_state)
-        self._suggestion = suggestion
+        self._draft = FieldDraft.open(machine_state, "host", suggestion, about="Machine to add", suggestion=suggestion)
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
             yield show.make_text_line("Add a machine", "b")
-            yield TextField(self._suggestion, "What you type after ssh, such as me@atlas", id="host", compact=True)
+            field = TextField(placeholder="What you type after ssh, such as me@atlas", id="host", compact=True)
+            yield field.keep_as(self._draft)
             yield StatusMessageLine(self.machine_state)
             yield KeyHintLine(KeyContext.ADD_MACHINE)
 
@@ -233,3 +235,5 @@ class SshDestinationDialog(Dialog["RemoteMachine | None"]):
             self.dismiss(stored.parse_machine(self.get_cached_child("host", TextField).value.strip()))
         except SotError as error:
             self.machine_state.show_error(error.message)
+        else:
+            self._draft.discard()

@@ -23,6 +23,7 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.mail.drafts import (
+    AUTOSAVE_SECS,
     BROADCAST_SLOT,
     Draft,
     format_address,
@@ -54,8 +55,6 @@ if TYPE_CHECKING:
 PASTE_TRUNCATED_MESSAGE = (
     f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
 )
-AUTOSAVE_SECS = 0.5
-"""Delay between the last keystroke and saving the draft. A crash loses at most this much typing."""
 QUOTE_LINES = 30
 """Maximum number of lines quoted in a reply."""
 ABOUT_CHARS = 200
@@ -216,7 +215,7 @@ class ComposeScreen(Dialog[None]):
     def on_unmount(self) -> None:
         """Save the draft, however the dialog was closed."""
         self._draft.is_editing = False
-        self.app.run_worker(self.dashboard.drafts.save(self._draft), group="keep", exit_on_error=False)
+        self.dashboard.drafts.sync_later(self._draft)
 
     def refresh_from_agent_snapshot(self) -> None:
         """Update the address suggestions and the recipient's online status."""

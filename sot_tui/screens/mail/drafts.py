@@ -1,4 +1,4 @@
-"""Unsent messages and prompts: those being written, and those that failed to send.
+"""Unsent messages and prompts, and the unused text of dialogs' fields (see `text_box/field_draft.py`).
 
 The engine stores each draft on disk until its message is in the recipient's inbox, so a failed send, a closed dialog or
 quitting never loses text. There is one draft for each recipient or message being replied to (its "slot"). Writing to
@@ -34,12 +34,13 @@ from sot_tui.engine.client import (
     SendMessage,
 )
 from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_and_key
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
 
     from sot_tui.engine.client import Command, EngineClient, InboxMessage
 
@@ -47,6 +48,10 @@ T = TypeVar("T")
 
 BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""
+FIELD_PREFIX = "field:"
+"""Begins the slot of a text that is neither a message nor a prompt, such as a commit's message."""
+AUTOSAVE_SECS = 0.5
+"""The pause in typing after which a draft is saved. A crash loses at most this much."""
 
 
 def make_draft_key_for_recipient(handle: str) -> str:
@@ -108,7 +113,9 @@ class Draft:
     stored_on: str = ""
     """The other machine that holds it, for a prompt that its engine could not deliver."""
     when: StartCondition = NOW
-    """What a prompt is to wait for. It is not saved with the text."""
+    """What a prompt is to wait for."""
+    merge_batch: str | None = None
+    """As in `SavedDraft`."""
 
     @property
     def sending_machine_name(self) -> str:
@@ -130,6 +137,10 @@ class Draft:
         return self.slot.startswith((_PROMPT, _EDIT, UNSENT_PROMPT))
 
     @property
+    def is_field(self) -> bool:
+        return self.slot.startswith(FIELD_PREFIX)
+
+    @property
     def id_shared_across_dashboards(self) -> str:
         """An id for this draft that is the same in every window and after a restart."""
         return self.slot.rstrip(_WINDOW_SEPARATOR)
@@ -137,7 +148,15 @@ class Draft:
     def to_saved_draft(self) -> SavedDraft:
         """Return the immutable record that the engine stores."""
         return SavedDraft(
-            self.name or self.slot, self.to, self.text, self.about, self.send_error, self.to_all, self.recipients
+            self.name or self.slot,
+            self.to,
+            self.text,
+            self.about,
+            self.send_error,
+            self.to_all,
+            self.recipients,
+            when=self.when if self.when.kind else None,
+            merge_batch=self.merge_batch,
         )
 
 
@@ -165,6 +184,7 @@ class DraftStore:
         self._storage_lock = asyncio.Lock()
         """Serializes saving, deleting and checking drafts, because commands on the socket can overtake each other."""
         self._deleting: set[str] = set()
+        self._sync_tasks: set[asyncio.Task[None]] = set()
         self.send_tasks: set[asyncio.Task[bool]] = set()
         self.send_locks: defaultdict[tuple[str, ...], asyncio.Lock] = defaultdict(asyncio.Lock)
         """One for each set of recipients, so that their prompts arrive in order."""
@@ -260,6 +280,7 @@ class DraftStore:
                 # A draft that was edited or saved during the request is newer than the response.
                 is_unchanged = (
                     draft.stored is not None
+                    and not draft.is_editing
                     and draft.stored is idle.get(draft.name)
                     and draft.stored == draft.to_saved_draft()
                 )
@@ -282,6 +303,8 @@ class DraftStore:
             to_all=stored.to_all,
             recipients=recipients,
             name=stored.slot,
+            when=stored.when or NOW,
+            merge_batch=stored.merge_batch,
         )
         draft.saved_at = stored.at
         draft.stored = replace(stored, at="", left=recipients)
@@ -303,8 +326,13 @@ class DraftStore:
             record = draft.to_saved_draft()
         draft.stored = record
         draft.saved_at = format_timestamp(self._client.now())
-        async with self._storage_lock:
-            outcome = await self._client.run_command(SaveDraft(record))
+        try:
+            async with self._storage_lock:
+                outcome = await self._client.run_command(SaveDraft(record))
+        except asyncio.CancelledError:
+            # Quitting cancels the app's workers, and `save_all` must not take this version for saved.
+            draft.stored = replace(record, text="")
+            raise
         if outcome.succeeded and previous_name:
             outcome = await self._delete_stored_draft(previous_name, previous_machine)
         if not outcome.succeeded:
@@ -314,6 +342,39 @@ class DraftStore:
     async def delete(self, draft: Draft) -> None:
         if self._by_slot.get(draft.slot) is draft:
             del self._by_slot[draft.slot]
+        await self._delete_stored_copy(draft)
+
+    def sync_later(self, draft: Draft) -> None:
+        """Save a draft in the background, or delete its file if it is empty. Quitting waits for that."""
+        task = asyncio.create_task(self._sync(draft))
+        self._sync_tasks.add(task)
+        task.add_done_callback(self._sync_tasks.discard)
+
+    async def _sync(self, draft: Draft) -> None:
+        if not draft.is_empty:
+            await self.save(draft)
+        elif draft.is_editing:  # the user may type on, so it keeps its slot
+            await self._delete_stored_copy(draft)
+        else:
+            await self.delete(draft)
+
+    def discard_used_messages(self, merges: Collection[MergeQueueEntry]) -> None:
+        """Delete the commit messages that these merges have committed."""
+        for draft in self._by_slot.values():
+            if not draft.merge_batch:
+                continue
+            own = (merge for merge in merges if merge.batch == draft.merge_batch and merge.agent_id in draft.recipients)
+            if any(merge.state is MergeState.MERGED for merge in own):
+                self.discard(draft)
+
+    def discard(self, draft: Draft) -> None:
+        """Make a draft count as empty, although its field may still show the text."""
+        draft.prefill = draft.text
+        draft.send_error = ""
+        draft.merge_batch = None
+        self.sync_later(draft)
+
+    async def _delete_stored_copy(self, draft: Draft) -> None:
         if draft.stored is not None:
             draft.stored = None
             self._report(await self._delete_stored_draft(draft.name, draft.stored_on))
@@ -332,8 +393,10 @@ class DraftStore:
         """Wait for the prompts that are being sent, then save all unsaved drafts. Called when the dashboard exits."""
         if self.send_tasks:
             await asyncio.wait(self.send_tasks)
+        if self._sync_tasks:
+            await asyncio.wait(self._sync_tasks)
         for draft in list(self._by_slot.values()):
-            await self.save(draft)
+            await self._sync(draft)
 
     # -- sending -----------------------------------------------------------------------------------------------------
 

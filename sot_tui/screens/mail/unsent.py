@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
 _NAME_CELLS = 20
 _AGE_CELLS = 5
+_RETURNS_IN_DIALOG = "To go on with it, open the dialog in which you typed it"
 
 
 class DraftsScreen(BaseScreen[None]):
@@ -112,7 +113,9 @@ class DraftsScreen(BaseScreen[None]):
             text.show_text("")
             return
         title = f"{'Prompt for' if draft.is_prompt else 'To'} {self._recipient_label(draft)}"
-        if draft.about and self._is_prompt_for_removed_agents(draft):
+        if draft.is_field:
+            title = draft.about
+        elif draft.about and self._is_prompt_for_removed_agents(draft):
             title = draft.about  # it still names the agents
         lines = [show.make_sanitized_content(title, "b")]
         lines += [show.make_sanitized_content(line, "b $error") for line in draft.send_error.split("\n") if line]
@@ -120,7 +123,9 @@ class DraftsScreen(BaseScreen[None]):
             lines.append(show.make_sanitized_content("Sending …", "$faint"))
         elif not draft.send_error:
             lines.append(show.make_sanitized_content("Draft", "$faint"))
-        if draft.about and not draft.is_prompt:
+        if draft.is_field:
+            lines.append(show.make_sanitized_content(_RETURNS_IN_DIALOG, "$faint"))
+        elif draft.about and not draft.is_prompt:
             lines.append(show.make_sanitized_content(f"In reply to: {draft.about}", "$faint"))
         elif self._is_prompt_for_removed_agents(draft):
             lines.append(
@@ -132,6 +137,8 @@ class DraftsScreen(BaseScreen[None]):
         text.show_text(draft.text)
 
     def _recipient_label(self, draft: Draft) -> str:
+        if draft.is_field:
+            return draft.about
         if draft.is_prompt:
             return format_recipient_names(self.machine_state, draft.recipients) or "no agent"
         return describe_recipients(draft)
@@ -178,6 +185,8 @@ class DraftsScreen(BaseScreen[None]):
         draft = self._selected_draft()
         if draft is None:
             return "There are no drafts"
+        if draft.is_field and name in {"open_draft", "send"}:
+            return _RETURNS_IN_DIALOG
         # Both of these open the agent picker, which needs an agent that takes prompts. Only a draft that has failed is
         # sent from this list; an unfinished one must be opened first.
         if name == "reply" or (name == "open_draft" and self._is_prompt_for_removed_agents(draft)):
@@ -244,16 +253,17 @@ class DraftsScreen(BaseScreen[None]):
 
     @work(group="delete", exit_on_error=False)
     async def _confirm_and_delete(self, draft: Draft) -> None:
+        kind = "prompt" if draft.is_prompt else "message"
         first = next((line for line in draft.text.split("\n") if line.strip()), "")
         lines = (
-            ("To", self._recipient_label(draft)),
+            ("Draft" if draft.is_field else "To", self._recipient_label(draft)),
             ("Text", f"“{first}”"),
             ("Size", f"{len(draft.text):,} characters; this cannot be undone"),
         )
         if await self.push_screen_and_await_result(
             ConfirmDialog(
                 self.machine_state,
-                f"Delete this unsent {'prompt' if draft.is_prompt else 'message'}?",
+                "Delete this draft?" if draft.is_field else f"Delete this unsent {kind}?",
                 lines,
                 Dangerous("Delete"),
             )

@@ -16,6 +16,7 @@ from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.planned.when_field import WhenField
 from sot_tui.screens.prompts.box import PromptBox
 from sot_tui.screens.text_box.attaching import Destination
+from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.widgets.field import build_form_row
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
@@ -41,13 +42,17 @@ class EditTaskDialog(Dialog[None]):
         self._planned = task
         self._is_saving = False
         self._shown_when = show.sanitize(format_condition(task.when, machine_state.dashboard.now()))
-        self._when = WhenField(self._shown_when, lambda: machine_state.fleet, self._leave_condition)
+        self._when_draft = FieldDraft.open(
+            machine_state, "start-when", task.id, about=f"Start of {task.listed_as}", suggestion=self._shown_when
+        )
+        self._when = WhenField(self._when_draft.text, lambda: machine_state.fleet, self._leave_condition)
         self._box = PromptBox(machine_state, self.KEY_CONTEXT, self._submit, self._close_unless_saving)
         self._box.field.next_field = self._when.field
 
     def compose(self) -> ComposeResult:
+        title = note_restored(f"Edit {self._planned.listed_as}", self._when_draft)
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content(f"Edit {self._planned.listed_as}", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content(title, "b"))
             yield self._box
             yield build_form_row("when", self._when)
             yield KeyHintLine(self.KEY_CONTEXT)
@@ -59,6 +64,7 @@ class EditTaskDialog(Dialog[None]):
             task.prompt_id, state.prefix_key_with_machine(task.id), show.sanitize_for_editing(task.text)
         )
         draft.about = f"Task of {task.listed_as}"
+        self._when.field.keep_as(self._when_draft)
         self._box.open(draft)
         self._box.set_border_title_and_hint("Task", "tab: when to start")
 
@@ -66,7 +72,7 @@ class EditTaskDialog(Dialog[None]):
         draft = self._box.draft
         if draft:
             draft.is_editing = False
-            self.app.run_worker(self.dashboard.drafts.save(draft), group="keep", exit_on_error=False)
+            self.dashboard.drafts.sync_later(draft)
 
     async def action_act(self, name: str, key: str = "") -> None:
         """Pass every action to the text box, also while the condition has the focus."""
@@ -107,5 +113,6 @@ class EditTaskDialog(Dialog[None]):
             self._is_saving = False
         else:
             await state.dashboard.drafts.delete(draft)
+            self._when_draft.discard()
             state.show_success("Saved the task")
             self.dismiss()

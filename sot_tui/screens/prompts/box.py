@@ -15,8 +15,9 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.mail import editor
-from sot_tui.screens.mail.compose import AUTOSAVE_SECS
+from sot_tui.screens.mail.drafts import AUTOSAVE_SECS
 from sot_tui.screens.prompts.recipients import find_destination
+from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.text_box.sanitized import PASTE_LIMIT
 from sot_tui.screens.widgets.field import TextField
@@ -88,12 +89,7 @@ class PromptBox(Vertical):
         """Hide the box and save the draft, or delete the draft if it is empty."""
         draft = self._hide_and_take_draft()
         if draft:
-            save = (
-                self._machine_state.dashboard.drafts.delete
-                if draft.is_empty
-                else self._machine_state.dashboard.drafts.save
-            )
-            self.app.run_worker(save(draft), group="keep", exit_on_error=False)
+            self._machine_state.dashboard.drafts.sync_later(draft)
             self._on_change()
 
     def set_border_title_and_hint(self, title: str, hint: str = "") -> None:
@@ -161,9 +157,10 @@ class PromptBox(Vertical):
         def set_condition(when: StartCondition | None) -> None:
             if when is not None:
                 draft.when = when
+                self._save_draft()
                 self._on_change()
 
-        self.app.push_screen(SendWhenDialog(self._machine_state, draft.when), set_condition)
+        self.app.push_screen(SendWhenDialog(self._machine_state, draft), set_condition)
 
     def _submit(self) -> None:
         draft = self._hide_and_take_draft()
@@ -238,15 +235,23 @@ class SendWhenDialog(Dialog[StartCondition | None]):
     SendWhenDialog #when-note { height: auto; margin-bottom: 1; }
     """
 
-    def __init__(self, machine_state: MachineState, current: StartCondition) -> None:
+    def __init__(self, machine_state: MachineState, prompt: Draft) -> None:
         super().__init__(machine_state)
+        current = prompt.when
         self._current = current
         self._text = show.sanitize(format_condition(current, machine_state.now())) if current.kind else ""
+        self._draft = FieldDraft.open(
+            machine_state,
+            "send-when",
+            " ".join(prompt.recipients),
+            about="When to send a prompt",
+            suggestion=self._text,
+        )
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
             yield show.make_text_line("When shall the prompt be sent?", "b")
-            yield TextField(self._text, "now", id="when", compact=True)
+            yield TextField(placeholder="now", id="when", compact=True).keep_as(self._draft)
             yield show.make_text_line(EXAMPLES, "$second", id="when-note")
             yield KeyHintLine(KeyContext.SEND_WHEN)
 
@@ -258,3 +263,5 @@ class SendWhenDialog(Dialog[StartCondition | None]):
             self.dismiss(self._current if text == self._text else parse_condition(text, self.machine_state.now()))
         except UsageError as error:
             self.set_widget_line("when-note", error.message, "$error")
+        else:
+            self._draft.discard()

@@ -205,7 +205,7 @@ class PromptQueueDialog(Dialog[None]):
         draft = self._box.draft
         if draft:
             draft.is_editing = False
-            self.app.run_worker(self.dashboard.drafts.save(draft), group="keep", exit_on_error=False)
+            self.dashboard.drafts.sync_later(draft)
 
     def _handle_editor_closed(self) -> None:
         self.set_focus(self._list)

@@ -27,6 +27,7 @@ from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merges import follow_up
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.paged_text import MustReadTextArea, MustReadTextView
+from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.engine.client import PullRequestJobProgress, PullRequestPreview
+    from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 90
@@ -97,8 +99,8 @@ class PullRequestDialog(YesNoDialog[None]):
         self._fix_prompt = ""
         self._running_job = ""
         self._output: tuple[str, ...] = ()
-        self._has_text = False
-        """Whether the title and body have been filled in. Planning again leaves the user's edits alone."""
+        self._drafts: tuple[FieldDraft, ...] = ()
+        """The title and the body, once they are filled in. Planning again leaves the user's edits alone."""
         self._source = os.urandom(8).hex()
         """Idempotency key: a retry from this dialog counts as the same prompt."""
 
@@ -168,11 +170,9 @@ class PullRequestDialog(YesNoDialog[None]):
                 self.action_merge()
                 return
         plan = self._plan
-        if plan:
-            if plan.opens and not self._has_text:
-                self.get_cached_child("pull-title", Input).value = plan.title
-                self._has_text = True
-                self.get_cached_child("pull-body", MustReadTextArea).suggest_text(plan.body, plan.quoted_lines)
+        if plan and line:
+            if plan.opens and not self._drafts:
+                self._fill_in_text(plan, line)
             methods = self.get_cached_child("pull-how", RadioGroup)
             methods.add_options(RadioOption(method, method) for method in plan.merge_methods)
             if plan.merge_methods and methods.selected_key not in plan.merge_methods:
@@ -180,6 +180,22 @@ class PullRequestDialog(YesNoDialog[None]):
             self._fix_prompt = plan.fix_prompt
         self._progress = ""
         self._update_display()
+
+    def _fill_in_text(self, plan: PullRequestPreview, line: AgentListEntry) -> None:
+        def open_draft(part: str, suggestion: str) -> FieldDraft:
+            about = f"Pull request {part} for {line.caption}"
+            folder = line.agent.work_folder
+            return FieldDraft.open(self.machine_state, f"pull-{part}", folder, about=about, suggestion=suggestion)
+
+        body_field = self.get_cached_child("pull-body", MustReadTextArea)
+        body_field.suggest_text(plan.body, plan.quoted_lines)
+        title = open_draft("title", plan.title)
+        body = open_draft("body", body_field.text)
+        if body.was_restored:  # it may hold a quotation that today's suggestion lacks
+            body_field.suggest_text(body.text, None)
+        self.get_cached_child("pull-title", TextField).keep_as(title)
+        body_field.keep_as(body)
+        self._drafts = (title, body)
 
     def _get_selected_option(self, name: str) -> str:
         return self.get_cached_child(f"pull-{name}", RadioGroup).selected_key
@@ -213,7 +229,7 @@ class PullRequestDialog(YesNoDialog[None]):
         plan = self._plan
         width = self.usable_width(_MAX_WIDTH) - 1
         heading = self.machine_state.prefix_title_with_machine(plan.heading if plan else "Pull request")
-        self.set_widget_line("pull-heading", heading, "b")
+        self.set_widget_line("pull-heading", note_restored(heading, *self._drafts), "b")
         editable = plan if not self._output else None
         shown = dict.fromkeys(("title", "body", "as"), bool(editable and editable.opens))
         shown |= {"how": bool(editable and editable.merge_methods), "then": bool(editable and editable.details_if_kept)}
@@ -313,6 +329,8 @@ class PullRequestDialog(YesNoDialog[None]):
         job = await jobs.run_pull_request_job(self.machine_state, command, self._show_progress)
         self._running_job = ""
         if job.succeeded:
+            for draft in self._drafts:
+                draft.discard()
             await jobs.mark_finished_turn_seen(self.machine_state, self._key)
         self._fix_prompt = job.fix_prompt
         self._output = job.output

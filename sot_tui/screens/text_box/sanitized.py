@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
+from textual import on
 from textual.message import Message
 from textual.widgets import TextArea
 
@@ -12,6 +13,8 @@ from sot_tui.screens.internals.widgets import paste_text
 
 if TYPE_CHECKING:
     from textual.events import Paste
+
+    from sot_tui.screens.text_box.field_draft import FieldDraft
 
 PASTE_LIMIT = 100_000
 """Maximum characters per paste. There are better ways to give an agent a whole file."""
@@ -22,6 +25,23 @@ class SanitizedTextArea(TextArea):
 
     class Cut(Message):
         """Posted when a paste was truncated to `PASTE_LIMIT`."""
+
+    draft: FieldDraft | None = None
+
+    def keep_as(self, draft: FieldDraft) -> Self:
+        """Show a draft's text, and keep every edit in it."""
+        self.draft = draft
+        self.text = draft.text
+        return self
+
+    @on(TextArea.Changed)
+    def _record_edit(self) -> None:
+        if self.draft:
+            self.draft.record(self.text)
+
+    def on_unmount(self) -> None:
+        if self.draft:
+            self.draft.close(self.text)
 
     async def on_paste(self, event: Paste) -> None:
         event.stop()

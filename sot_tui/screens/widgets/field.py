@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Self
 
+from textual import on
 from textual.containers import Horizontal
 from textual.content import Content
 from textual.widgets import Input
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
     from textual.events import Key, Paste
     from textual.widget import Widget
 
+    from sot_tui.screens.text_box.field_draft import FieldDraft
+
 
 class TextField(Input):
     """A one-line text input whose owner can intercept keys.
@@ -25,6 +28,22 @@ class TextField(Input):
 
     intercepted_keys: frozenset[str] = frozenset()
     key_handler: Callable[[str], bool] | None = None
+    draft: FieldDraft | None = None
+
+    def keep_as(self, draft: FieldDraft) -> Self:
+        """Show a draft's text, and keep every edit in it."""
+        self.draft = draft
+        self.value = draft.text
+        return self
+
+    @on(Input.Changed)
+    def _record_edit(self) -> None:
+        if self.draft:
+            self.draft.record(self.value)
+
+    def on_unmount(self) -> None:
+        if self.draft:
+            self.draft.close(self.value)
 
     async def on_key(self, event: Key) -> None:
         if event.key in self.intercepted_keys and self.key_handler is not None and self.key_handler(event.key):

@@ -70,14 +70,11 @@ async def test_digit_typed_as_a_text_answer_is_sent_once_as_a_refusal():
         dialog = TextAnswerDialog(state, line, questions.question_from_request(ASKED))
         released = hold_replies(one, commands.AnswerAgentRequest, commands.CommandOutcome(succeeded=True))
         async with showing(one, dialog):
-            await dialog._save_draft("an earlier try")
             for text in ("", "1", "1"):
                 dialog.query_one("#own-text").value = text
                 dialog.action_send()
-            await one.until(lambda: state.dashboard.unsent_answers.get(ASKED.id) == "1")
             dialog.action_back()
-            await one.pilot.pause()
-            assert [draft.text for draft in scene.drafts.values()] == ["an earlier try"]
+            await one.until(lambda: [draft.text for draft in scene.drafts.values()] == ["1"])
             released.set()
             await one.until(lambda: not scene.drafts)
         assert "Too late" in (await sending.fetch_question(state, line, None, whole=False)).message

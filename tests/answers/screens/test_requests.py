@@ -63,7 +63,7 @@ async def test_typed_answer_is_kept_if_it_is_refused(size, svg, txt):
         assert_snapshot(pilot, svg, txt)
         del client.answers[AnswerAgentRequest]
         assert await answers_after(pilot, "escape", *shown_at(size), "4", "enter") == [answer, answer]
-        assert not pilot.app.dashboard.unsent_answers
+        assert not pilot.app.dashboard.drafts.list_unsent()
 
 
 async def test_number_pages_through_a_long_request_until_all_of_it_was_visible():

@@ -82,7 +82,7 @@ async def test_hand_over_happens_once_even_if_chosen_too_soon_empty_or_twice():
             field.set_text("Typed too late")
             dialog.action_back()
             await one.pilot.pause()
-            assert [draft.text for draft in one.engine.drafts.values()] == ["Go on"]
+            await one.until(lambda: [draft.text for draft in one.engine.drafts.values()] == ["Typed too late"])
             released.set()
             await one.until(lambda: not one.engine.drafts)
         sent = one.engine.commands_of_type(commands.HandOverWork)
