@@ -160,7 +160,7 @@ class PromptBox(Vertical):
                 self._save_draft()
                 self._on_change()
 
-        self.app.push_screen(SendWhenDialog(self._machine_state, draft), set_condition)
+        self.app.push_screen(SendWhenDialog(self._machine_state, draft.when, " ".join(draft.recipients)), set_condition)
 
     def _submit(self) -> None:
         draft = self._hide_and_take_draft()
@@ -235,15 +235,15 @@ class SendWhenDialog(Dialog[StartCondition | None]):
     SendWhenDialog #when-note { height: auto; margin-bottom: 1; }
     """
 
-    def __init__(self, machine_state: MachineState, prompt: Draft) -> None:
+    def __init__(self, machine_state: MachineState, current: StartCondition, owner: str) -> None:
+        """`owner` identifies the prompt, for the draft of what is typed here."""
         super().__init__(machine_state)
-        current = prompt.when
         self._current = current
         self._text = show.sanitize(format_condition(current, machine_state.now())) if current.kind else ""
         self._draft = FieldDraft.open(
             machine_state,
             "send-when",
-            " ".join(prompt.recipients),
+            owner,
             about="When to send a prompt",
             suggestion=self._text,
         )

@@ -261,7 +261,7 @@ class PromptQueueDialog(Dialog[None]):
 
     @work(group="when", exit_on_error=False)
     async def _reschedule_prompt(self, prompt: QueuedPrompt) -> None:
-        when = await self.push_screen_and_await_result(SendWhenDialog(self.machine_state, prompt.when))
+        when = await self.push_screen_and_await_result(SendWhenDialog(self.machine_state, prompt.when, prompt.id))
         if when is not None and not (when.kind and when == prompt.when):
             outcome = await self.machine_state.client.run_command(ReschedulePrompt(prompt.id, when))
             self.machine_state.show_command_result(outcome)
