@@ -1,4 +1,4 @@
-"""The time from moving the selection to that agent's terminal, and the CPU usage of a grid of nine busy terminals.
+"""The time to select an agent or to switch to its terminal, and the CPU usage of a grid of nine busy terminals.
 
 Each agent prints twenty coloured lines a second, so every visible line changes in each frame. The dashboard runs the
 engine itself, so its CPU usage includes the engine's, but not that of the terminal hosts.
@@ -32,6 +32,7 @@ for at in itertools.count():
 """
 _NAMES = [f"busy-{number}" for number in range(9)]
 _SIZE = (200, 60)
+_LEAVE_KEY = b"\x1d"
 _MOVE_ROUNDS = 32
 _CPU_ROUNDS = 3
 _PAUSE_SECS = (0.2, 0.25)
@@ -40,7 +41,7 @@ _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield both figures, in a large window."""
+    """Yield the figures, in a large window."""
     require_kernel_file("/proc/self/schedstat")
     folder.mkdir()
     (folder / "scrolls").write_text(SCROLLING_AGENT)
@@ -65,12 +66,40 @@ def _dashboard_figures(pane: Pane, size: str) -> Iterator[Figure]:
     move = partial(_time_selection_move, pane, moves)
     pause = partial(_pause, pane)
     yield Figure(f"selection to its terminal painted, {size}", move, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS)
+    yield from _switch_figures(pane, size)
     pane.discard_output()
     pane.press(b"w")
     for name in _NAMES:
         pane.wait_for(f"{name} says")
     grid_name = f"wall of {len(_NAMES)} busy terminals, {size}, of a core"
     yield Figure(grid_name, partial(measure_cpu_share, pane), None, 1, "", rounds=_CPU_ROUNDS, sample_unit="%")
+
+
+def _switch_figures(pane: Pane, size: str) -> Iterator[Figure]:
+    """Yield the time from the key or the click that switches terminals to the other terminal's output."""
+    first, second = _NAMES[:2]
+
+    def leave() -> None:
+        pane.press(_LEAVE_KEY)
+        _pause(pane)
+
+    pane.press(b"g\r" + _LEAVE_KEY + b"j\r")
+    pane.drain(2.0)
+    by_key = partial(_time_selection_move, pane, cycle([(b"-", first), (b"-", second)]))
+    yield Figure(f"key to the previous terminal painted, {size}", by_key, None, 1, "p99 <= 100 ms", leave, _MOVE_ROUNDS)
+    pane.press(_click_rail(2))
+    pane.drain(1.0)
+    by_click = partial(_time_selection_move, pane, cycle([(_click_rail(0), first), (_click_rail(1), second)]))
+    pause = partial(_pause, pane)
+    yield Figure(
+        f"click in the rail to that terminal painted, {size}", by_click, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS
+    )
+    leave()
+
+
+def _click_rail(place: int) -> bytes:
+    row = place + 2  # rows count from 1, and the first is the top bar
+    return f"\x1b[<0;5;{row}M\x1b[<0;5;{row}m".encode()
 
 
 def _pause(pane: Pane) -> None:

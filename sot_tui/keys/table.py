@@ -40,6 +40,7 @@ _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _PROJECT = "Choose the files that the project's worktrees get, and its set-up and check commands."
 _REVIEW = "Have another agent review the work, or stop that. Asks first."
+_PREVIOUS = "Type in the previous terminal."
 _RECOVER = "Unlock the address book (the list of agents) after a crash."
 
 
@@ -179,7 +180,8 @@ _ACTIONS = (
         "messages",
         "Read your unread messages, or else those of the selected line.",
     ),
-    UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Watch up to nine agents side by side."),
+    UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Show up to nine agents side by side."),
+    UserAction(KeyContext.AGENTS, "previous_terminal", ("minus",), "", _PREVIOUS, writes=True, gives_way=True),
     UserAction(
         KeyContext.AGENTS,
         "filter",
@@ -291,9 +293,11 @@ _ACTIONS = (
         "back",
         "Scroll to the end; then go back to the list.",
     ),
+    UserAction(KeyContext.WALL, "open", ("enter",), "type", "Type in its tile, or read its conversation."),
     UserAction(
-        KeyContext.WALL, "open", ("enter",), "type", "Type in the terminal, or read the conversation; then come back."
+        KeyContext.WALL, "zoom", ("Z",), "zoom", "Type in it on the full screen; then come back.", gives_way=True
     ),
+    UserAction(KeyContext.WALL, "previous_terminal", ("minus",), "", _PREVIOUS, writes=True, gives_way=True),
     UserAction(KeyContext.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
     UserAction(KeyContext.WALL, "right", ("right", "tab"), "", "Select the next terminal."),
     UserAction(KeyContext.WALL, "up", ("up", "k"), "", "Select the terminal above."),

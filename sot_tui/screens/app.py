@@ -273,7 +273,7 @@ class SotApp(PatchedApp):
             return False
         if isinstance(event, MouseEvent):
             return True
-        return self.nav.is_typing_into_agent_terminal and not self._get_tasks_blocking_next_key()
+        return self.nav.router.can_take_key_at_once()
 
     async def _deliver_input_event(self, event: Event) -> None:
         """Send an input event to the agent terminal that the user is typing in, or else let Textual handle it."""

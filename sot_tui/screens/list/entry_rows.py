@@ -100,7 +100,7 @@ def _measure(pieces: Sequence[StyledTextSpan]) -> int:
     return sum(show.cell_width(piece.text) for piece in pieces)
 
 
-def _choose_title_style(line: AgentListEntry) -> str:
+def choose_title_style(line: AgentListEntry) -> str:
     if line.why:
         return "blocked" if line.state is State.BLOCKED else "strong"
     return "dim" if line.sort_key.section is AgentListSection.QUIET else ""
@@ -109,7 +109,7 @@ def _choose_title_style(line: AgentListEntry) -> str:
 def _summary_style(line: AgentListEntry) -> str:
     if line.why:
         return ""
-    return _choose_title_style(line) or "second"
+    return choose_title_style(line) or "second"
 
 
 def _count_indent(columns: Columns) -> int:
@@ -160,7 +160,7 @@ def _render_project(entry: EntryAppearance) -> StyledTextSpan:
     if not cells or entry.line.agent.is_user:
         return StyledTextSpan("")
     # A line without a title is known by its project.
-    style = "second" if any(entry.title.parts) else _choose_title_style(entry.line)
+    style = "second" if any(entry.title.parts) else choose_title_style(entry.line)
     return StyledTextSpan(show.fit_to_width(entry.title.project, cells - 1) + " ", style)
 
 
@@ -247,7 +247,7 @@ def _render_title(entry: EntryAppearance, cells: int) -> list[StyledTextSpan]:
     cells -= show.cell_width(prefix)
     text = title.fit_title(cells - show.cell_width(suffix))
     suffix = show.fit_to_width(suffix, cells - show.cell_width(text))
-    style = _choose_title_style(entry.line)
+    style = choose_title_style(entry.line)
     return [StyledTextSpan(prefix, "dim"), StyledTextSpan(text, style), StyledTextSpan(suffix, "dim")]
 
 

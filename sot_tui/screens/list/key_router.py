@@ -16,7 +16,8 @@ from sot_tui.screens.terminals import reserved_keys
 
 if TYPE_CHECKING:
     from sot_tui.screens.list.main_layout import AgentListScreenLayout
-    from sot_tui.screens.list.terminal_focus import TerminalFocusController, TerminalLeaveDestination
+    from sot_tui.screens.list.terminal_focus import TerminalFocusController
+    from sot_tui.screens.terminals.typing_session import TypingPlace
 
 
 class _LeaveTerminalKeyPress(NamedTuple):
@@ -27,9 +28,7 @@ class _LeaveTerminalKeyPress(NamedTuple):
 
     key: KeyPress
     at: float
-    agent: str
-    full_screen: bool
-    origin: TerminalLeaveDestination
+    place: TypingPlace
 
 
 class KeyRouter:
@@ -41,7 +40,7 @@ class KeyRouter:
         self._screen = screen
         self._machine_state = screen.machine_state
         self._focus = focus
-        self._cockpit = cockpit
+        self._typing = focus.typing
         self._view = cockpit.pane.view
         self._exit: _LeaveTerminalKeyPress | None = None
         self._overdue: set[object] = set()
@@ -52,12 +51,18 @@ class KeyRouter:
         These are opening a screen, connecting to a terminal, and sending the remaining input to a terminal.
         """
         view = self._view
-        is_connecting = bool(self._focus.agent) and view.is_opening
+        is_connecting = self._typing.is_waiting_for_screen or (bool(self._focus.agent) and view.is_opening)
         is_sending_rest = view.is_sending_input and not view.is_typing
         tasks = self._get_workers_opening_a_screen()
         if is_connecting or is_sending_rest:
             tasks.add(view.id)
         return tasks
+
+    def can_take_key_at_once(self) -> bool:
+        """Return whether a key may go to the terminal without waiting for the screens to become idle."""
+        dashboard = self._machine_state.dashboard
+        follows_click = dashboard.clicked_at == dashboard.typed_at  # the click may be about to switch terminals
+        return self._typing.has_keyboard and not follows_click and not self.get_tasks_blocking_next_key()
 
     def _get_workers_opening_a_screen(self) -> set[object]:
         app = self._screen.app
@@ -75,10 +80,12 @@ class KeyRouter:
         """Handle a key or pasted text, and return whether it is consumed."""
         machine_state = self._machine_state
         focus = self._focus
+        typing = self._typing
         typed_at = self._machine_state.dashboard.typed_at
         reserved_key = None if isinstance(key, str) else machine_state.dashboard.keys.match_reserved_key(key)
         last_exit = self._exit
         self._exit = None
+        typing.first_key = None
         overdue = self._overdue
         self._overdue = self._get_workers_opening_a_screen()
         if self._overdue - overdue and not (reserved_key or focus.is_typing_into_agent or key == KeyPress("escape")):
@@ -91,26 +98,25 @@ class KeyRouter:
             and last_exit
             and reserved_key == last_exit.key
             and typed_at - last_exit.at <= reserved_keys.DOUBLE_PRESS_SECS
-            and machine_state.find_agent_list_entry(last_exit.agent)
+            and machine_state.find_agent_list_entry(typing.visit.agent)
         ):
             # The key that left the terminal was pressed again at once, so it is meant for the agent.
-            focus.close_screens_and_select_entry(last_exit.agent)
-            focus.enter_terminal(full_screen=last_exit.full_screen, origin=last_exit.origin)
-            self._view.send_input(reserved_key)
+            typing.first_key = reserved_key
+            last_exit.place.return_to()
+        elif reserved_key and typing.place and typing.has_keyboard:
+            if not typing.explain_held_keys():
+                self._exit = _LeaveTerminalKeyPress(reserved_key, typed_at, typing.place)
+            typing.place.leave()
         elif reserved_key and focus.agent and self._screen.is_active:
-            if focus.is_typing_into_agent:
-                self._exit = _LeaveTerminalKeyPress(
-                    reserved_key, typed_at, focus.agent, self._cockpit.full_screen, focus.origin
-                )
             focus.leave_terminal()
-        elif focus.is_typing_into_agent:
+        elif typing.has_keyboard:
             if key is not None:
-                self._view.send_input(key)
-        elif typed_at < focus.ignores_keys_until:
+                typing.take_key(key)
+        elif typed_at < typing.ignores_keys_until:
             # Each ignored key extends the pause, since the user is still typing. One of the dashboard's own keys ends
             # it.
-            focus.ignores_keys_until = (
-                0.0 if reserved_key else max(focus.ignores_keys_until, typed_at + guards.PAUSE_SECS)
+            typing.ignores_keys_until = (
+                0.0 if reserved_key else max(typing.ignores_keys_until, typed_at + guards.PAUSE_SECS)
             )
         else:
             return False

@@ -11,11 +11,13 @@ BESIDE_FROM = 120
 PANEL_ROWS = 6
 _MIN_LIST_WIDTH = 58
 _MAX_LIST_WIDTH = 78
+_MIN_RAIL_WIDTH = 18
+_MAX_RAIL_WIDTH = 32
 _TERMINAL_WIDTH = 80
 """The list grows beyond its minimum width only once the terminal beside it is this wide."""
 _DIVIDER_WIDTH = 2
 _TALL_FROM = 36
-"""The minimum window height for typing in a terminal below the list."""
+"""The minimum window height for reading a terminal below the list."""
 _PANEL_FROM = 50
 _PANEL_FROM_WIDTH = 182
 _MIN_TERMINAL_WIDTH = 20
@@ -38,15 +40,17 @@ class ListAndPaneLayout(NamedTuple):
     list_cells: int = 0
     """The list's width if it is beside the terminal, or its height if it is above."""
     panel: bool = False
-    has_typing_room: bool = True
-    """Whether the pane is large enough to type in. If not, typing uses the full screen."""
+    has_reading_room: bool = True
+    """Whether the pane is large enough to be entered for reading. If not, that uses the full screen."""
+    has_rail: bool = False
+    """Whether the rail stands in for the list."""
 
     def with_room_for_prompt_box(self) -> ListAndPaneLayout:
         """Return the layout to use while the user writes a prompt.
 
         In a short window, the agent list shrinks to make room.
         """
-        is_low = self.kind == "below" and not self.has_typing_room
+        is_low = self.kind == "below" and not self.has_reading_room
         return self._replace(list_cells=min(self.list_cells, SCROLLED_ROWS)) if is_low else self
 
     def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
@@ -60,10 +64,22 @@ class ListAndPaneLayout(NamedTuple):
             width = width - self.list_cells - _DIVIDER_WIDTH
             if self.panel:
                 height -= PANEL_ROWS
-        elif self.kind == "below" and self.has_typing_room:
+        elif self.kind == "below" and self.has_reading_room:
             width = width - 1
             height = height - self.list_cells
-        return max(_MIN_TERMINAL_WIDTH, width), max(_MIN_TERMINAL_HEIGHT, height - _PANE_HEADER_ROWS)
+        return limit_terminal_size(width, height - _PANE_HEADER_ROWS)
+
+
+def limit_terminal_size(columns: int, rows: int) -> tuple[int, int]:
+    return max(_MIN_TERMINAL_WIDTH, columns), max(_MIN_TERMINAL_HEIGHT, rows)
+
+
+def choose_typing_layout(width: int) -> ListAndPaneLayout:
+    """Give the terminal the window, less a rail if that leaves it a standard terminal's width."""
+    rail_width = min(_MAX_RAIL_WIDTH, width // 5, width - _TERMINAL_WIDTH - _DIVIDER_WIDTH)
+    if rail_width < _MIN_RAIL_WIDTH:
+        return ListAndPaneLayout("whole")
+    return ListAndPaneLayout("beside", rail_width, has_rail=True)
 
 
 def choose_window_split(
@@ -79,7 +95,7 @@ def choose_window_split(
         list_width = max(_MIN_LIST_WIDTH, min(_MAX_LIST_WIDTH, spare_width))
         return ListAndPaneLayout("beside", list_width, panel=height >= _PANEL_FROM and width >= _PANEL_FROM_WIDTH)
     if width < BELOW_FROM:
-        return ListAndPaneLayout("alone", has_typing_room=False)
+        return ListAndPaneLayout("alone", has_reading_room=False)
     if height >= _TALL_FROM:
         return ListAndPaneLayout("below", height * 2 // 5)
     half_height = (height - _FRAME_ROWS) // 2
@@ -87,4 +103,4 @@ def choose_window_split(
     height_for_needs = min(need_count + 1 + SCROLLED_ROWS, height - _ROWS_KEPT_FROM_NEEDS)
     max_height = max(half_height, height_for_needs)
     list_height = min(entry_count + max(section_count, _MIN_HEADING_ROWS), max_height)
-    return ListAndPaneLayout("below", max(1, list_height), has_typing_room=False)
+    return ListAndPaneLayout("below", max(1, list_height), has_reading_room=False)

@@ -50,8 +50,7 @@ async def open_shell(
     beside = (row.beside or row.id) if row else agent.work_folder
     outcome = await machine_state.client.run_command(OpenShell(beside, size))
     if outcome.succeeded and await machine_state.wait_until_terminal_listed(outcome.row):
-        focus.close_screens_and_select_entry(machine_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)))
-        focus.enter_terminal(origin=origin)
+        focus.enter_shell(machine_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)), origin)
     else:
         # What the user typed ahead was meant for the shell, and must not act on the list.
         focus.ignore_keys_until_typing_stops()

@@ -15,6 +15,7 @@ from sot_tui.screens import show
 from sot_tui.screens.answers.questions import find_reported_question
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
+from sot_tui.screens.list.rail import AgentRail
 from sot_tui.screens.reviews import status_text
 
 if TYPE_CHECKING:
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.terminals.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
+_BAR_ROWS = 3
+"""The top bar, the status line and the key line."""
 
 
 @cache_last_result
@@ -53,6 +56,9 @@ class AgentListScreenLayout:
         self.pane = pane
         self.prompt_bar = prompt_bar
         self.full_screen = False
+        self.is_typing = False
+        """Whether the keys are meant for the terminal in the pane, which then gets the room."""
+        self.rail = AgentRail(screen.dashboard)
         self._selected_folder = ("", "")
 
     def compose(self) -> show.NonPaintingContainer:
@@ -63,25 +69,27 @@ class AgentListScreenLayout:
         shape = self.list_and_pane_layout
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
         side = show.NonPaintingContainer(self.pane, self.prompt_bar, id="side")
-        classes = f"{shape.kind} panel" if shape.panel else shape.kind
-        return show.NonPaintingContainer(self._selection.lines, side, id="cockpit", classes=classes)
+        return show.NonPaintingContainer(self._selection.lines, self.rail, side, id="cockpit", classes=shape.kind)
 
     @property
     def list_and_pane_layout(self) -> layout.ListAndPaneLayout:
         """The current division of the window between list and pane."""
+        if self.full_screen:
+            return layout.ListAndPaneLayout("whole")
+        if self.is_typing:
+            return layout.choose_typing_layout(self._screen.app.size.width)
+        return self._choose_watching_layout()
+
+    def _choose_watching_layout(self) -> layout.ListAndPaneLayout:
         agents = self._machine_state.dashboard.all_agents
         line = self._selection.selected_entry
         size = self._screen.app.size
         # Seen or not, a task that waits counts, so that looking does not move the divider. A question needs the space.
         is_asking = line is not None and line.state is State.BLOCKED
         needs = 0 if is_asking else _count_waiting_lines(agents)
-        shape = (
-            layout.ListAndPaneLayout("whole")
-            if self.full_screen
-            else layout.choose_window_split(*size, len(agents.entries), needs, _count_sections(agents))
-        )
-        if line and line.state is State.BLOCKED and shape.kind == "below" and not shape.has_typing_room:
-            other_rows = 3 + self._count_filter_rows()
+        shape = layout.choose_window_split(*size, len(agents.entries), needs, _count_sections(agents))
+        if line and line.state is State.BLOCKED and shape.kind == "below" and not shape.has_reading_room:
+            other_rows = _BAR_ROWS + self._count_filter_rows()
             if line.agent.queue.prompts:
                 other_rows += 1
             shape = shape.with_room_for_edit(self._count_rows_of_edit(line, size.width - 1), size.height - other_rows)
@@ -94,18 +102,21 @@ class AgentListScreenLayout:
             return 0
         return self.pane.request_view.count_rows_needed_for_question(question, width)
 
-    def get_focused_terminal_size(self, covered_rows: int = 0) -> tuple[int, int]:
-        """Return the (columns, rows) of a focused agent terminal.
+    def get_new_terminal_size(self) -> tuple[int, int]:
+        """Return the (columns, rows) for a terminal that is watched beside the list, until the user types in it.
 
-        A new terminal starts with no rows covered: a banner may show only for a moment, and the terminal would stay too
-        short until the user enters it.
+        No rows count as covered: a banner may show only for a moment, and the terminal would stay too short.
         """
         width, height = self._screen.app.size
-        return self.list_and_pane_layout.get_focused_terminal_size(width, height - 3 - covered_rows)
+        return layout.choose_window_split(width, height, 0, 0).get_focused_terminal_size(width, height - _BAR_ROWS)
 
-    def count_covered_rows(self) -> int:
-        """Return how many rows the banners and the list's filter take at the moment."""
-        return self._screen.get_cached_child("banners", Vertical).outer_size.height + self._count_filter_rows()
+    def get_typing_size(self) -> tuple[int, int]:
+        """Return the (columns, rows) of the terminal in which the user types."""
+        return self.list_and_pane_layout.get_focused_terminal_size(self._screen.app.size.width, self._count_body_rows())
+
+    def _count_body_rows(self) -> int:
+        banner_rows = self._screen.get_cached_child("banners", Vertical).outer_size.height
+        return self._screen.app.size.height - _BAR_ROWS - banner_rows - self._count_filter_rows()
 
     def _count_filter_rows(self) -> int:
         return 1 if self._selection.filter.display else 0
@@ -145,12 +156,17 @@ class AgentListScreenLayout:
             shape = layout.ListAndPaneLayout("below", 1) if shape.kind == "alone" else shape
         if shape.panel and pane.would_show_result(line):  # a result lists the files itself
             shape = shape._replace(panel=False)
-        classes = {kind: kind == shape.kind for kind in _KINDS} | {"panel": shape.panel}
+        classes = {kind: kind == shape.kind for kind in _KINDS}
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")
-        lines.display = shape.kind != "whole"
+        pane.show_bottom_panel(is_shown=shape.panel)
+        self.rail.display = shape.has_rail
+        lines.display = shape.kind != "whole" and not shape.has_rail
         pane.display = shape.kind != "alone"
-        lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
-        lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
+        if shape.has_rail:
+            self.rail.show_agents(lines.line_keys, self._selection.identity, shape.list_cells, self._count_body_rows())
+        else:
+            lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
+            lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
         pane.show_agent(line, placeholder, watched=self._screen.is_current and pane.display)
         self.prompt_bar.show_agent_prompt_queue(None if pane.is_entered else line)

@@ -76,7 +76,7 @@ class AgentListScreen(BaseScreen[None]):
         self._availability = ActionAvailability(self.selection, self.pane, self._seen, self.answerer)
         self.select = self.selection.select_entry
         self.go_to = self.terminal.close_screens_and_select_entry
-        self.terminal_size = self._cockpit.get_focused_terminal_size
+        self.terminal_size = self._cockpit.get_new_terminal_size
         self.agents = AgentActions(
             self, self.selection, self.terminal, self._availability, self.terminal_size, connections
         )
@@ -155,10 +155,10 @@ class AgentListScreen(BaseScreen[None]):
     on_mount = on_resize = on_screen_resume = on_screen_suspend = refresh_from_agent_snapshot
 
     def _refresh_terminal_pane(self) -> None:
-        if self.terminal.agent and not self._cockpit.list_and_pane_layout.has_typing_room:
+        if self.terminal.agent and not self._cockpit.list_and_pane_layout.has_reading_room:
             self._cockpit.full_screen = True
         self._cockpit.apply_layout_and_show_agent()
-        self.get_cached_child("message", show.SanitizedTextWidget).set_class(self.pane.view.is_typing, "one-line")
+        self.get_cached_child("message", show.SanitizedTextWidget).set_class(self._cockpit.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
         self.answerer.record_question_shown_in_pane()
 
@@ -202,7 +202,7 @@ class AgentListScreen(BaseScreen[None]):
     def update_key_hint_line(self) -> None:
         if self.is_open and not self.is_current:
             return  # it is updated when the screen is uncovered
-        if not self.pane.view.is_typing or not self.is_open:
+        if not self._cockpit.is_typing or not self.is_open:
             super().update_key_hint_line()
             return
         self.get_cached_child("keys", KeyHintLine).show_hints((), self.terminal.build_leave_hints())
@@ -243,6 +243,10 @@ class AgentListScreen(BaseScreen[None]):
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
         self._seen.mark_seen(self.machine_state.find_agent_list_entry(event.key))
+
+    @on(LineList.Clicked, "#rail LineList")
+    def _switch_to_clicked_agent(self, event: LineList.Clicked) -> None:
+        self.views.go_on_typing_to(event.key)
 
     @on(LineList.Opened, "#fleet")
     async def _select_and_open_entry(self, event: LineList.Opened) -> None:
@@ -295,7 +299,9 @@ class AgentListScreen(BaseScreen[None]):
 
     @on(TerminalView.Clicked)
     def _focus_terminal_on_click(self) -> None:
-        if not self.pane.view.is_typing:
+        if self._cockpit.is_typing:
+            self.terminal.typing.release_held_keys()
+        else:
             self.terminal.enter_terminal()
 
     @on(TerminalView.Refused)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import shlex
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.caller import tmux_jump
@@ -108,6 +109,24 @@ class PaneActions(ActionGroup):
                 self._seen.mark_seen(line, explicit=False)
             else:
                 self.machine_state.show_command_result(outcome)
+
+    def go_on_typing_to(self, key: str) -> None:
+        """Switch to the agent that the user has clicked while typing, wherever it runs."""
+        line = self.machine_state.find_agent_list_entry(key)
+        if line is None or line.identity == self.terminal.typing.visit.agent:
+            self._screen.refresh_on_clock_tick()
+            return
+        self.terminal.switch_to_agent(key)
+        session = self.selection.selected_external_session
+        # In its own pane, nothing could hold the keys back from a dialog.
+        if session and line.state is not State.BLOCKED and can_jump_to_tmux_pane(self._screen.app, session):
+            self._jump_to_tmux_pane(line, session)
+        elif line.agent.row and line.agent.is_resting:
+            machine = self.dashboard.get_machine(line)
+            self._screen.start_worker(partial(machine.run_and_report, EnterTask(line.agent.row.id)))
+
+    def action_previous_terminal(self) -> None:
+        self.terminal.go_to_previous_terminal()
 
     def action_to_list(self) -> None:
         self.terminal.focus_list()

@@ -9,12 +9,12 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import overview
 from sot_tui.fleet.queries import filters
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.fleet.values import MailCountStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import accepted, layout
 from sot_tui.screens.list.agent_list import AgentList
+from sot_tui.screens.terminals.typing_session import can_type_to
 from sot_tui.screens.widgets.filter import FilterLine
 
 if TYPE_CHECKING:
@@ -128,14 +128,7 @@ class AgentSelection:
 
     def can_type_into_terminal(self) -> bool:
         """Return whether the selected agent has a terminal that this window may type into."""
-        line = self.selected_entry
-        row = line.agent.row if line else None
-        return (
-            row is not None
-            and not self.selected_agent_machine_state.outage
-            and not describe_how_program_ended(row)
-            and self.selected_agent_machine_state.fleet.is_host
-        )
+        return can_type_to(self._machine_state.dashboard, self.selected_entry)
 
     @property
     def marked_entries(self) -> list[AgentListEntry]:
@@ -277,6 +270,15 @@ class AgentSelection:
                 self.show_entries_matching_filter()
             self.lines.select_key(line.identity)
             self.handle_list_cursor_move()
+
+    def move_cursor_quietly(self, key: str) -> str:
+        """Select an agent without calling `on_move`, and return the id that is selected afterwards."""
+        line = self._machine_state.find_agent_list_entry(key)
+        if line:
+            self.identity = line.identity  # so the cursor's move does not count as one
+            self.select_entry(key)
+            self.by_user = True
+        return self.identity
 
     def select_entry_named_by_filter(self) -> None:
         """Select the entry whose full name equals the filter text, if there is one."""

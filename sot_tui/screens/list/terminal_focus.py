@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-import os
 from functools import partial
-from time import monotonic
 from typing import TYPE_CHECKING
 
-from textual.content import Content
-
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.engine.client import EnterTask
-from sot_tui.fleet.terminals import classify_terminal_program
-from sot_tui.fleet.values import State
-from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.answers import guards
+from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen, Dialog
+from sot_tui.screens.list.layout import BESIDE_FROM
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.terminals import reserved_keys
-from sot_tui.screens.widgets.status_lines import GAP, format_key_hint
+from sot_tui.screens.terminals.grid_agents import can_show_agent_as_tile
+from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, TypingSession
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
+
+    from textual.content import Content
 
     from sot_tui.screens.list.main_layout import AgentListScreenLayout
     from sot_tui.screens.list.seen import SeenWorkTracker
@@ -65,73 +60,119 @@ class TerminalFocusController:
         self._selection = selection
         self._cockpit = cockpit
         self._pane = cockpit.pane
-        self._seen = seen
+        self.typing = TypingSession(screen, seen)
+        self.ignore_keys_until_typing_stops = self.typing.ignore_keys_until_typing_stops
         self._redraw = redraw
         self.agent = ""
         """The identity of the agent whose terminal has the focus. Empty while the list has it."""
         self.origin = TerminalLeaveDestination()
-        self.ignores_keys_until = 0.0
-        self._was_done = False
+        self._selected_on_leaving = ""
 
     @property
     def is_typing_into_agent(self) -> bool:
-        """Whether keys go to an agent."""
-        return self._pane.view.is_typing and self._screen.is_active
+        """Whether keys are meant for a terminal, in the pane or in the grid."""
+        return self.typing.has_keyboard
 
     def build_leave_hints(self) -> list[tuple[Content, str]]:
         """Return the key line for typing into a terminal, where only the keys that leave it are the dashboard's."""
-        keys = (
-            " or ".join(map(reserved_keys.format_key, self._machine_state.dashboard.keys.leave_terminal_keys))
-            or "click here:"
-        )
-        back = format_key_hint(keys, f"back to the {self.origin.name}")
-        rest = Content.styled(f"every other key goes to the {classify_terminal_program(self._pane.view.row)}", "$faint")
-        fits = back.cell_length + rest.cell_length + 4 <= self._screen.app.size.width
-        hints = [(back, "screen.leave"), GAP]
-        if fits:
-            hints += [(rest, ""), GAP]
-        return hints
+        context = KeyContext.WALL if self.origin.wall else KeyContext.AGENTS
+        return self.typing.build_key_hints(self.origin.name, None if self.origin.return_to_round else context)
 
-    def ignore_keys_until_typing_stops(self) -> None:
-        """Ignore keys until the user pauses typing.
-
-        Used when a terminal closes while the user types into it. Otherwise the agent list would run the remaining keys
-        as commands.
-        """
-        self.ignores_keys_until = monotonic() + guards.PAUSE_SECS
+    def get_new_terminal_size(self) -> tuple[int, int]:
+        return self._cockpit.get_new_terminal_size()
 
     def enter_terminal(
         self, *, types: bool = True, full_screen: bool = False, origin: TerminalLeaveDestination | None = None
     ) -> None:
         """Give the selected agent's terminal keyboard focus. If it accepts no input, the user can only read it."""
         cockpit = self._cockpit
-        pane = self._pane
-        view = self._pane.view
         cockpit.prompt_bar.forward_action_to_prompt_box("back")
         self._selection.stop_auto_selecting_top_entry()
-        cockpit.full_screen = full_screen or cockpit.full_screen or not cockpit.list_and_pane_layout.has_typing_room
+        cockpit.full_screen = full_screen or cockpit.full_screen
+        self.origin = origin or self.origin
         self.agent = self._selection.identity
-        self._was_done = True
-        self._seen.mark_seen(self._selection.selected_entry, explicit=False)
-        view.retry_connection()
+        if not cockpit.is_typing:
+            cockpit.rail.forget_places()
+        if types and self._selection.can_type_into_terminal():
+            self._begin_typing(self.agent, is_switch=False)
+        else:
+            cockpit.is_typing = False
+            self.typing.end()
+            self.typing.note_entered(self._selection.selected_entry)
+        self._focus_pane()
+
+    def _begin_typing(self, agent: str, *, is_switch: bool) -> None:
+        self._cockpit.is_typing = True
+        visit = TerminalVisit(agent, self._cockpit.full_screen)
+        place = TypingPlace(
+            self._screen, self._pane.view, self.leave_terminal, partial(self._reenter, visit, self.origin)
+        )
+        self.typing.begin(place, visit, is_switch=is_switch)
+
+    def _reenter(self, visit: TerminalVisit, origin: TerminalLeaveDestination) -> None:
+        self.close_screens_and_select_entry(visit.agent)
+        self.enter_terminal(full_screen=visit.full_screen, origin=origin)
+
+    def _focus_pane(self) -> None:
+        pane = self._pane
+        pane.view.retry_connection()
         pane.close_search()
         pane.is_entered = True
-        view.can_focus = pane.conversation.can_focus = True
-        view.is_typing = types and self._selection.can_type_into_terminal()
+        pane.view.can_focus = pane.conversation.can_focus = True
         self._redraw()
+        self.typing.send_first_key()
         if self.agent:
             self._screen.set_focus(pane.visible_terminal_or_conversation)
         self._screen.update_status_lines()
-        self.origin = origin or self.origin
-        if types:
-            self._report_entered_task()
 
-    def _report_entered_task(self) -> None:
-        """Tell the engine, so that it leaves the task's agent running. For a resting one, this would resume it."""
-        line = self._selection.selected_entry
-        if line and line.agent.row and (line.agent.task or line.agent.check) and not line.agent.is_resting:
-            client = self._machine_state.dashboard.get_machine(line).client
-            self._screen.start_worker(partial(client.run_command, EnterTask(line.agent.row.id)))
+    def switch_to_agent(self, key: str) -> None:
+        """Go on typing to another agent. If it is gone, the selection stays and the keys are held."""
+        entry = self._machine_state.find_agent_list_entry(key)
+        self.origin = TerminalLeaveDestination()
+        self.agent = self._selection.move_cursor_quietly(key)
+        self._begin_typing(entry.identity if entry else key, is_switch=True)
+        self._focus_pane()
+
+    def go_to_previous_terminal(self) -> None:
+        """Type in the terminal before the last one or, if the user has selected another agent since, in the last."""
+        is_at_last = self._selection.identity in {self.typing.visit.agent, self._selected_on_leaving}
+        visit = self.typing.choose_visit_to_return_to(is_at_last=is_at_last)
+        if visit:
+            self.return_to_visit(visit)
+
+    def return_to_visit(self, visit: TerminalVisit, *, is_switch: bool = True) -> None:
+        """Type in a terminal again, shown as it was then."""
+        if not self._screen.is_active:
+            self.close_screens_and_select_entry("")
+        if self._can_show_side_by_side(visit.pair):
+            self._open_agent_and_shell(visit, is_switch=is_switch)
+        elif self._selection.identity:
+            self._cockpit.full_screen = visit.full_screen
+            self.switch_to_agent(visit.agent)
+        else:
+            self.typing.report_closed_terminal()
+
+    def enter_shell(self, shell: str, origin: TerminalLeaveDestination) -> None:
+        """Type in a shell, beside the terminal that it was opened from if there is room for both."""
+        pair = (origin.line, shell)
+        if origin.line != shell and not origin.return_to_round and self._can_show_side_by_side(pair):
+            self.close_screens_and_select_entry(origin.line)
+            self._open_agent_and_shell(TerminalVisit(shell, pair=pair), is_switch=False)
+        else:
+            self._reenter(TerminalVisit(shell), origin)
+
+    def _can_show_side_by_side(self, pair: Sequence[str]) -> bool:
+        if not pair or self._screen.app.size.width < BESIDE_FROM:
+            return False
+        dashboard = self._machine_state.dashboard
+        entries = map(self._machine_state.find_agent_list_entry, pair)
+        return all(entry and can_show_agent_as_tile(dashboard.get_machine(entry), entry) for entry in entries)
+
+    def _open_agent_and_shell(self, visit: TerminalVisit, *, is_switch: bool) -> None:
+        from sot_tui.screens.terminals.wall import AgentAndShellScreen  # noqa: PLC0415  (not in the first frame)
+
+        self.focus_list()
+        self._screen.app.push_screen(AgentAndShellScreen(self._machine_state, self, visit, is_switch=is_switch))
 
     def toggle_full_screen(self) -> None:
         """Switch the terminal between the full screen and its pane."""
@@ -146,9 +187,12 @@ class TerminalFocusController:
             self.agent = ""
             self.origin = TerminalLeaveDestination()
             self._cockpit.full_screen = False
+            self._cockpit.is_typing = False
+            self._selected_on_leaving = ""
+            self.typing.end()
             pane.close_search()
             pane.is_entered = False
-            pane.view.can_focus = pane.conversation.can_focus = pane.view.is_typing = False
+            pane.view.can_focus = pane.conversation.can_focus = False
             pane.view.action_last()
             self._redraw()
             self._screen.set_focus(self._selection.lines)
@@ -159,13 +203,20 @@ class TerminalFocusController:
         origin = self.origin
         self.focus_list()
         self._selection.select_entry(origin.line)
+        self._selected_on_leaving = self._selection.identity
         if origin.wall:
             self.open_terminal_grid(origin.wall)
         elif origin.return_to_round:
             origin.return_to_round()
 
+    def leave_for_entry(self, key: str) -> None:
+        """Stop typing in the grid, and go to an entry of the list."""
+        self.close_screens_and_select_entry(key)
+        self._selected_on_leaving = key
+
     def close_screens_and_select_entry(self, key: str) -> None:
         """Close every screen above the list, and select an entry. Drafts and forms are kept."""
+        self.typing.end()
         for screen in self._screen.app.screen_stack[:0:-1]:
             if isinstance(screen, Dialog):
                 screen.action_back()
@@ -188,18 +239,16 @@ class TerminalFocusController:
             self._machine_state.show_success(format_no_waiting_agents_text(self._machine_state))
 
     def open_terminal_grid(self, previous: tuple[str, ...] = ()) -> None:
-        """Show several terminals side by side, and enter the one that the user picks."""
+        """Show several terminals side by side. `previous` lists those that the grid showed last."""
         from sot_tui.screens.terminals.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
-        def enter_picked_terminal(picked: tuple[str, list[str]] | None) -> None:
-            if picked and self._machine_state.find_agent_list_entry(picked[0]):
-                self._selection.select_entry(picked[0])
-                self.enter_terminal(origin=TerminalLeaveDestination(wall=tuple(picked[1])))
-
         self.focus_list()
-        self._screen.app.push_screen(
-            TerminalGridScreen(self._machine_state, self._selection.identity, list(previous)), enter_picked_terminal
-        )
+        self._screen.app.push_screen(TerminalGridScreen(self._machine_state, self, self._selection.identity, previous))
+
+    def enter_from_grid(self, agent: str, shown: Sequence[str], *, full_screen: bool) -> None:
+        """Show one of the grid's agents alone, until the user leaves it."""
+        if self._machine_state.find_agent_list_entry(agent):
+            self._reenter(TerminalVisit(agent, full_screen), TerminalLeaveDestination(wall=tuple(shown)))
 
     def sync_focus_with_terminal_pane(self) -> None:
         """Return focus to the list if the focused terminal has closed. Otherwise resize it to fit its pane."""
@@ -208,31 +257,15 @@ class TerminalFocusController:
         screen = self._screen
         selection = self._selection
         pane = self._pane
-        view = self._pane.view
-        has_moved = selection.identity != self.agent
-        can_keep_typing = view.is_typing and selection.can_type_into_terminal() and (view.is_live or view.is_opening)
-        if has_moved or (view.is_typing and not can_keep_typing):
-            if view.is_typing and not (has_moved and selection.by_user):
-                self.ignore_keys_until_typing_stops()
-                self._machine_state.show_success(self._explain_why_typing_ended(has_moved=has_moved))
+        if selection.identity != self.agent:
+            if self._cockpit.is_typing and not selection.by_user:
+                self.typing.report_closed_terminal()
             self.leave_terminal()
             return
-        if screen.focused in {None, view, pane.conversation} - {pane.visible_terminal_or_conversation}:
+        if self.typing.leave_if_terminal_closed():
+            return
+        if screen.focused in {None, pane.view, pane.conversation} - {pane.visible_terminal_or_conversation}:
             screen.set_focus(pane.visible_terminal_or_conversation)
-        if view.is_typing:
-            owner = f"{self._machine_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
-            view.queue_resize_to_dashboard_size(
-                self._cockpit.get_focused_terminal_size(self._cockpit.count_covered_rows()), owner
-            )
-        is_done = selection.get_selected_entry_or_raise().state is State.DONE
-        if is_done and not self._was_done and screen.is_active and screen.app.app_focus:
-            self._seen.mark_seen(selection.selected_entry, explicit=False)  # the user watched the turn end
-        self._was_done = is_done
-
-    def _explain_why_typing_ended(self, *, has_moved: bool) -> str:
-        outage = self._selection.selected_agent_machine_state.outage
-        if outage:
-            return outage.format_headline_and_reason(self._machine_state.dashboard.now())
-        if not has_moved and self._selection.can_type_into_terminal():
-            return f"That terminal does not answer. Press {key_label_for('open')} to try again"
-        return "That terminal has closed"
+        if pane.view.is_typing:
+            pane.view.queue_resize_to_dashboard_size(self._cockpit.get_typing_size(), self.typing.window_name)
+        self.typing.mark_watched_turn_seen(selection.get_selected_entry_or_raise(), screen)

@@ -77,7 +77,7 @@ class AutoConnectingTerminalView(TerminalDisplay):
             self.is_opening = row is not None
             self.show_static_screen(None)
             if row is not None:
-                is_switching_quickly = monotonic() - self._switched_at < DEBOUNCE_SECS
+                is_switching_quickly = not self.is_typing and monotonic() - self._switched_at < DEBOUNCE_SECS
                 self._connect_to_agent_terminal(row.id, DEBOUNCE_SECS if is_switching_quickly else 0)
                 self._switched_at = monotonic()
         elif row and previous and not self.is_live:

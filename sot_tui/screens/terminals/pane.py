@@ -157,6 +157,9 @@ class AgentPane(Horizontal):
         if any(session.transcript and not session.row for session in machine.fleet.sessions.values()):
             self.conversation.preload_renderer_in_background()
 
+    def show_bottom_panel(self, *, is_shown: bool) -> None:
+        self._bottom_panel.display = is_shown
+
     def _is_showing_agent(self, identity: str) -> bool:
         return self._entry is not None and self._entry.identity == identity
 
@@ -363,9 +366,9 @@ class AgentPane(Horizontal):
             return f"{pluralize(terminal.rows_scrolled_up, 'line')} back"
         if snapshot.lag:
             return f"{max(1, snapshot.lag // _BYTES_PER_KIB)} KiB behind"
-        visible_columns = terminal.size.width  # 0 until the terminal is laid out
-        cut_columns = snapshot.screen.columns - visible_columns
-        return "cut at the right edge" if visible_columns > 0 and cut_columns > 1 else ""
+        if terminal.is_typing or shown.question or not terminal.hides_top_of_screen:
+            return ""
+        return "more above ↑" if self.is_entered else f"more above: {actions.key_label_for('scroll_back')}"
 
     def _draw_bottom_panel(self, fleet: Fleet, width: int) -> None:
         """List the agent's changed files and, unless a placeholder is shown, its recent messages."""
@@ -407,7 +410,9 @@ class AgentPane(Horizontal):
         if shown != self.shown_question:
             self.shown_question = shown
             self.question_shown_at = monotonic()
-        state = (shown, self.view.is_live, self.view.is_opening, self.shows_conversation, self.shows_result)
+        view = self.view
+        connection = (view.is_live, view.is_opening, view.is_typing and view.snapshot and view.is_input_held())
+        state = (shown, connection, self.shows_conversation, self.shows_result)
         if state != self._last_posted_state:
             self._last_posted_state = state
             self.post_message(self.Changed())

@@ -1,13 +1,12 @@
 """The read-only display of an agent's terminal: its screen, scrollback and search. It sends no input.
 
 Only changed rows are repainted. They are found by identity, since snapshots of the terminal share their unchanged row
-objects. If the widget is smaller than the terminal, it shows the terminal's lower left corner, where agents write.
+objects. `viewport.py` decides what a widget shows that is smaller than its terminal.
 """
 
 from __future__ import annotations
 
 import asyncio
-from itertools import groupby
 from typing import TYPE_CHECKING, ClassVar
 
 from rich.style import Style
@@ -15,18 +14,19 @@ from textual.message import Message
 from textual.widget import Widget
 
 from sot_tui.base.errors import SotError
-from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import actions, themes
 from sot_tui.screens.internals.widgets import refresh_changed_lines
 from sot_tui.screens.terminals import cells
 from sot_tui.screens.terminals.search_matches import SearchResults, TerminalSearchMatch
+from sot_tui.screens.terminals.viewport import CellPosition, Viewport, fit_rows, get_screen_row, view_end_of_screen
+from sot_tui.screens.terminals.wrapping import BEYOND_ROW, CellRow, ShownLine, TerminalRow
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
     from textual.binding import BindingType
     from textual.strip import Strip
 
-    from sot_tui.engine.client import Cell, TerminalSnapshot, TerminalViewer
+    from sot_tui.engine.client import TerminalSnapshot, TerminalViewer
     from sot_tui.wake.terminal import ScreenSnapshot
 
 TYPED_SECS = 1 / 60
@@ -55,32 +55,11 @@ _UNDERLINE_CURSOR_SHAPES = frozenset({3, 4})
 """The blinking and the steady underline, as the DECSCUSR sequence numbers them."""
 _BEYOND_HISTORY = 1 << 52
 """More rows than any scrollback has."""
-_BEYOND_LINE = 1 << 16
-"""More columns than any line has."""
-CellRow = tuple["Cell", ...]
 _Highlight = tuple[int, int, str]
 """A start column, an end column and what is drawn there: "selected", "cursor", "hit" (a search match) or "here" (the
 current match). It is a plain tuple because each repaint makes and compares them for every line."""
 _LineState = tuple[CellRow | None, tuple[_Highlight, ...], int]
 """All that decides how a line looks: its cells, its highlights and the widget's width."""
-
-
-class CellPosition(NamedTuple):
-    """The position of a character cell in the terminal widget: its line and column."""
-
-    line: int
-    column: int
-
-
-def _find_last_used_row(screen: ScreenSnapshot) -> int:
-    """Return the lowest row that has text, a background colour or the visible cursor; 0 for an empty screen."""
-    last_row = 0
-    for row in reversed(range(screen.lines)):
-        # `groupby` yields a run of equal cells only once, so a blank row is checked quickly.
-        if any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(screen.rows[row])):
-            last_row = row
-            break
-    return max(last_row, screen.cursor_y) if screen.cursor_visible else last_row
 
 
 class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
@@ -131,6 +110,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._viewer: TerminalViewer | None = None
         self._polling_task: asyncio.Task[None] | None = None
         self._has_update = asyncio.Event()
+        self._ends_pause = asyncio.Event()
+        """Cuts short the pause between two fetches."""
         self._screen: ScreenSnapshot | None = None
         self._deferred_screen: ScreenSnapshot | None = None
         """A screen that arrived while the user was selecting text. It is shown when they finish."""
@@ -139,9 +120,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """How many updates have arrived without a pause of `BUSY_SECS`."""
         self._scroll_top: int | None = None
         """The index of the first visible row while the user is scrolled up, else None."""
-        self._history_cache: dict[int, CellRow] = {}
-        self._wrapped_cells_cache: dict[int, int] = {}
-        """For each cached row, how many cells wrap into the next row, as in `ScreenSnapshot.wrapped`."""
+        self._history_cache: dict[int, TerminalRow] = {}
         self._history_start = 0
         """The index of the oldest row that the scrollback still has."""
         self._screen_start = 0
@@ -156,10 +135,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """The `_LineState` of each line as it was last painted, or () if it has not been painted."""
         self._first_hidden_row: int | None = None
         """This screen row and those below it are hidden. None if all rows are shown."""
-        # The cache of `_hidden_top_row_count`: the count, and the screen and the limits that it was computed for.
-        self._cached_hidden_count = 0
-        self._counted_screen: ScreenSnapshot | None = None
-        self._counted_limits: tuple[int, int | None] | None = None
+        self._end_view = Viewport()
+        """What is shown while the user is not scrolled up."""
+        self._viewport = Viewport()
+        self._arranged_size = (0, 0)
 
     # -- content -------------------------------------------------------------------------------------------------------
 
@@ -193,16 +172,12 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._selected_range = None
         self._is_selecting = False
         self._deferred_screen = None
-        self._clear_history_cache()
+        self._history_cache.clear()
         self._history_start = 0
         self._screen_start = 0
         self._search_results = SearchResults()
         self._screen = screen
         self.repaint()
-
-    def _clear_history_cache(self) -> None:
-        self._history_cache.clear()
-        self._wrapped_cells_cache.clear()
 
     @property
     def is_live(self) -> bool:
@@ -226,7 +201,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     async def _poll_snapshots(self, viewer: TerminalViewer) -> None:
         """Fetch and show the terminal's screen whenever it changes, until it closes. Fetches are rate-limited."""
-        clock = asyncio.get_running_loop().time
+        loop = asyncio.get_running_loop()
+        clock = loop.time
         self._updates_without_pause = 0
         try:
             while not viewer.close_reason:
@@ -241,7 +217,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
                 if self._scroll_top is not None:
                     await self._fetch_history(viewer)
                     self.repaint()
-                await asyncio.sleep(self._next_poll_delay(clock() - requested_at))
+                self._ends_pause.clear()
+                timer = loop.call_later(self._next_poll_delay(clock() - requested_at), self._ends_pause.set)
+                await self._ends_pause.wait()
+                timer.cancel()
         except SotError:
             pass  # a failed connection is reported in the same way as a closed one
         self.post_message(self.Closed(viewer))
@@ -270,7 +249,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         previous = self._screen
         self._screen = screen
         if previous is None or previous.columns != screen.columns:
-            self._clear_history_cache()  # scrollback rows depend on the screen's width
+            self._history_cache.clear()  # scrollback rows depend on the screen's width
+            self._search_results = SearchResults()
         # The selection is stored by widget line. Unless the user has scrolled up, new output changes the text under it.
         have_rows_changed = previous is not None and previous.rows is not screen.rows
         if have_rows_changed and self._scroll_top is None:
@@ -281,8 +261,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     @property
     def _top_row_when_unscrolled(self) -> int:
-        """The index of the first visible row when the view is not scrolled up."""
-        return self._screen_start + self._hidden_top_row_count
+        """The index of the first whole row in view when the user is not scrolled up."""
+        return self._screen_start + (self._end_view.whole_rows.start if self._end_view.above else 0)
 
     @property
     def _top_row(self) -> int:
@@ -290,24 +270,36 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top
 
     @property
-    def _top_screen_row(self) -> int:
-        """The screen row on the widget's first line. It is negative if that line shows the scrollback."""
-        return self._hidden_top_row_count if self._scroll_top is None else self._scroll_top - self._screen_start
+    def hides_top_of_screen(self) -> bool:
+        """Whether the widget is too low for the text at the top of the terminal's screen."""
+        return bool(self._viewport.lines) and not all(line.is_blank for line in self._viewport.above)
 
-    @property
-    def _hidden_top_row_count(self) -> int:
-        """How many top rows of a terminal taller than the widget are cut off, so that its last output shows."""
+    def _arrange_lines(self) -> None:
+        """Decide what each line shows."""
+        width, height = self.outer_size  # the widget has no border, and `size` is slow
+        self._arranged_size = (width, height)
         screen = self._screen
-        height = self.outer_size.height  # the widget has no border, and `size` is slow
-        if screen is None or screen.lines <= height:
-            return 0
-        limits = (height, self._first_hidden_row)
-        if screen is not self._counted_screen or limits != self._counted_limits:
-            end = _find_last_used_row(screen) + 1 if self._first_hidden_row is None else self._first_hidden_row
-            self._cached_hidden_count = max(0, end - height)
-            self._counted_screen = screen
-            self._counted_limits = limits
-        return self._cached_hidden_count
+        self._end_view = view_end_of_screen(screen, width, height, self._first_hidden_row) if screen else Viewport()
+        if self._scroll_top is None:
+            self._viewport = self._end_view
+        else:
+            top = self._scroll_top - self._screen_start
+            lines = self.fit_screen_rows(range(top, top + height))
+            self._viewport = Viewport(lines[:height], below=lines[height:])
+
+    def fit_screen_rows(self, rows: range) -> list[ShownLine]:
+        """Return the lines that these screen rows take in this widget. Negative rows are in the scrollback."""
+        screen = self._screen
+        if screen is None:
+            return []
+        end = screen.lines if self._first_hidden_row is None else min(screen.lines, self._first_hidden_row)
+        contents = [self._get_row(row) for row in range(rows.start, min(rows.stop, end))]
+        return fit_rows(contents, rows.start, screen.columns, self.outer_size.width)
+
+    def _get_row(self, screen_row: int) -> TerminalRow:
+        if screen_row < 0 or self._screen is None:
+            return self._history_cache.get(self._screen_start + screen_row, TerminalRow(()))
+        return get_screen_row(self._screen, screen_row)
 
     def hide_rows_starting_at(self, row: int | None) -> None:
         """Hide the terminal's row `row` and all rows below it. None shows all rows again."""
@@ -315,38 +307,17 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self._first_hidden_row = row
             self.repaint()
 
-    def map_terminal_rows_to_dashboard_rows(self, rows: range, columns: int) -> range:
-        """Convert a range of the agent terminal's rows to rows of the dashboard window.
+    def locate_screen_rows(self, rows: range) -> dict[int, int]:
+        """Map each row of the dashboard's window that shows one of these screen rows to that row.
 
-        The result is empty unless all of those rows are visible, each with its first `columns` cells.
+        The result is empty unless all of them are wholly in view.
         """
-        top = self._top_screen_row
-        are_rows_visible = top <= rows.start and rows.stop <= top + self.size.height
-        if columns > self.size.width or not are_rows_visible:
-            return range(0)
-        offset = self.region.y - top
-        return range(rows.start + offset, rows.stop + offset)
-
-    def _terminal_row_at_widget_line(self, line: int) -> CellRow | None:
-        """Return the terminal row shown on a line of the widget, or None if there is none."""
-        screen = self._screen
-        if screen is None:
-            return None
-        screen_row = self._top_screen_row + line
-        if screen_row < 0:  # above the screen, in the scrollback
-            return self._history_cache.get(self._screen_start + screen_row)
-        end = screen.lines if self._first_hidden_row is None else min(screen.lines, self._first_hidden_row)
-        return screen.rows[screen_row] if screen_row < end else None
-
-    def _count_cells_on_soft_wrapped_line(self, line: int) -> int:
-        """Return how many cells of a widget line hold text that continues on the next line; 0 if it does not wrap."""
-        screen = self._screen
-        if screen is None:
-            return 0
-        screen_row = self._top_screen_row + line
-        if screen_row < 0:
-            return self._wrapped_cells_cache.get(self._screen_start + screen_row, 0)
-        return screen.wrapped[screen_row] if screen_row < len(screen.wrapped) else 0
+        self._arrange_lines()
+        whole_rows = self._viewport.whole_rows
+        if rows.start < whole_rows.start or rows.stop > whole_rows.stop:
+            return {}
+        starts = enumerate((line.terminal_rows.start for line in self._viewport.lines), self.region.y)
+        return {window_row: row for window_row, row in starts if row in rows}
 
     def _cursor_position(self) -> CellPosition | None:
         """Return the cursor's position in the widget, even if it is hidden. None if it is out of view."""
@@ -354,36 +325,37 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         is_live_and_unscrolled = self._viewer is not None and self._scroll_top is None
         if screen is None or not is_live_and_unscrolled:
             return None
-        position = CellPosition(screen.cursor_y - self._hidden_top_row_count, screen.cursor_x)
-        return position if 0 <= position.line < self.outer_size.height else None
+        return self._viewport.locate_cell(screen.cursor_y, screen.cursor_x)
 
-    def _list_highlights(self, line: int, row: CellRow | None) -> tuple[_Highlight, ...]:
+    def _list_highlights(self, line: int, shown: ShownLine | None) -> tuple[_Highlight, ...]:
         """Return the search matches, the selection and the cursor on a line."""
         highlights: list[_Highlight] = []
         results = self._search_results
-        if results.matches and row is not None:
-            for index in results.list_indices_on_row(self._top_row + line):
-                match = results.matches[index]
-                kind = "here" if index == results.current else "hit"
-                highlights.append((match.start, match.end, kind))
+        if results.matches and shown is not None:
+            for row in shown.terminal_rows:
+                for index in results.list_indices_on_row(self._screen_start + row):
+                    match = results.matches[index]
+                    kind = "here" if index == results.current else "hit"
+                    highlights.append((shown.find_column(row, match.start), shown.find_column(row, match.end), kind))
         if self._selected_range:
             first, last = sorted(self._selected_range)
             if first.line <= line <= last.line:
                 start = first.column if line == first.line else 0
-                end = last.column + 1 if line == last.line else _BEYOND_LINE
+                end = last.column + 1 if line == last.line else BEYOND_ROW
                 highlights.append((start, end, "selected"))
         shows_cursor = self.has_focus and self._screen is not None and self._screen.cursor_visible
-        cursor = self._cursor_position() if shows_cursor else None
-        if cursor is not None and cursor.line == line and not self._is_cursor_drawn_by_outer_terminal:
+        cursor = self._cursor_position() if shows_cursor and not self._is_cursor_drawn_by_outer_terminal else None
+        if cursor is not None and cursor.line == line:
             highlights.append((cursor.column, cursor.column + 1, "cursor"))
         return tuple(highlights)
 
     def _get_line_state(self, line: int) -> _LineState:
-        row = self._terminal_row_at_widget_line(line)
-        return (row, self._list_highlights(line, row), self.outer_size.width)
+        shown = self._viewport.get_line(line)
+        return (shown.cells if shown else None, self._list_highlights(line, shown), self.outer_size.width)
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
+        self._arrange_lines()
         height = self.size.height
         if len(self._painted) != height:
             self._painted = [()] * height
@@ -396,6 +368,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
                 self._painted[line] = changed[line]
 
     def render_line(self, y: int) -> Strip:
+        if self.outer_size != self._arranged_size:  # a new size is painted before `on_resize` is called
+            self._arrange_lines()
         state = self._get_line_state(y)
         row, highlights, width = state
         if y < len(self._painted):
@@ -438,8 +412,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     @property
     def visible_text(self) -> str:
-        """The visible text, one line per row."""
-        rows = [self._terminal_row_at_widget_line(line) or () for line in range(self.size.height)]
+        """The visible text, line by line as it is drawn."""
+        rows = [line.cells for line in self._viewport.lines]
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
 
     # -- scrollback ----------------------------------------------------------------------------------------------------
@@ -476,25 +450,33 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             while self._queued_scroll_lines:
                 lines = self._queued_scroll_lines
                 self._queued_scroll_lines = 0
-                await self._scroll_to_row(self._top_row + lines, is_relative=True)
+                await self._scroll_by_lines(lines)
         except SotError:
             self._reset_scroll()  # the terminal is gone, which is reported elsewhere
         finally:
             self._is_applying_scroll = False
 
-    async def _scroll_to_row(self, row_index: int, *, is_relative: bool = False) -> None:
-        """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom.
+    async def _scroll_by_lines(self, lines: int) -> None:
+        """Scroll by as many rows as fill `lines` lines, so that paging skips nothing where rows are wrapped."""
+        if self._scroll_top is None and self._viewer is not None:
+            await self._fetch_history(self._viewer)  # its size is not kept up to date while the view is at the bottom
+        top = self._top_row
+        direction = 1 if lines > 0 else -1
+        rows = abs(lines)
+        if rows <= self.size.height:
+            if lines < 0 and self._viewer is not None:
+                await self._fetch_history(self._viewer, top + lines)
+            while rows > 1 and self._count_lines_between(top, top + direction * rows) > abs(lines):
+                rows -= 1
+        await self._scroll_to_row(top + direction * rows)
 
-        `is_relative` says that the index was computed as a distance from the current position.
-        """
+    def _count_lines_between(self, row_index: int, other_index: int) -> int:
+        start, stop = sorted((row_index - self._screen_start, other_index - self._screen_start))
+        return len(self.fit_screen_rows(range(start, stop)))
+
+    async def _scroll_to_row(self, row_index: int) -> None:
+        """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom."""
         viewer = self._viewer
-        if self._scroll_top is None and viewer is not None:
-            # The scrollback's size is not kept up to date while the view is at the bottom. Fetching it can change
-            # the index of the top row, and a target that was counted from that row has to move with it.
-            previous_top = self._top_row_when_unscrolled
-            await self._fetch_history(viewer)
-            if is_relative:
-                row_index += self._top_row_when_unscrolled - previous_top
         self._selected_range = None
         if row_index >= self._top_row_when_unscrolled:
             self._reset_scroll()
@@ -505,9 +487,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.repaint()
         self.post_message(self.Changed())
 
-    async def _fetch_history(self, viewer: TerminalViewer) -> None:
-        """Update the scrollback's size, and fetch the visible rows that are not cached yet."""
-        visible = range(0) if self._scroll_top is None else range(self._scroll_top, self._scroll_top + self.size.height)
+    async def _fetch_history(self, viewer: TerminalViewer, top: int | None = None) -> None:
+        """Update the scrollback's size, and fetch the uncached rows of the page at `top`, or of the one in view."""
+        top = self._scroll_top if top is None else max(top, self._history_start)
+        visible = range(0) if top is None else range(top, top + self.size.height)
         # If no row is missing, a request beyond the end fetches only the scrollback's size.
         missing = (row_index for row_index in visible if row_index not in self._history_cache)
         first_missing = next(missing, _BEYOND_HISTORY)
@@ -515,9 +498,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._history_start = history.first
         self._screen_start = history.total
         if len(self._history_cache) > HISTORY_CACHE_ROWS:
-            self._clear_history_cache()
-        self._history_cache |= dict(enumerate(history.rows, history.start))
-        self._wrapped_cells_cache |= dict(enumerate(history.wrapped, history.start))
+            self._history_cache.clear()
+        rows = map(TerminalRow, history.rows, history.wrapped or [0] * len(history.rows))
+        self._history_cache |= dict(enumerate(rows, history.start))
         if self._scroll_top is not None:
             self._scroll_top = max(self._scroll_top, self._history_start)
 
@@ -570,14 +553,18 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             rows += enumerate(self._screen.rows, self._screen_start)
         return rows
 
+    def _is_row_in_view(self, row_index: int) -> bool:
+        self._arrange_lines()
+        return row_index - self._screen_start in self._viewport.whole_rows
+
     async def _show_match(self, index: int) -> None:
         """Make a match the current one. If it is out of view, scroll it to the middle of the widget."""
         self._search_results.current = index
         row_index = self._search_results.matches[index].row_index
-        top = self._top_row
-        is_in_view = top <= row_index < top + self.size.height
-        if not is_in_view:
+        if not self._is_row_in_view(row_index):
             await self._scroll_to_row(row_index - self.size.height // 2)
+            if not self._is_row_in_view(row_index):  # the rows above it are wrapped
+                await self._scroll_to_row(row_index)
             return
         if self._scroll_top is not None and self._viewer is not None:
             # The previous search may have scrolled here, and been cancelled before the rows to show had arrived.

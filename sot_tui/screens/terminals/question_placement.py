@@ -215,12 +215,13 @@ class QuestionPlacer:
             return self._show_in_question_view(state, question, other_request_count=0)
 
         terminal.hide_rows_starting_at(dialog.rows.stop)
-        self._max_terminal_height = dialog.rows.stop
+        self._max_terminal_height = len(terminal.fit_screen_rows(range(dialog.rows.stop)))
         self._question_view.show_only_footer_rows(footer)
-        window_rows = terminal.map_terminal_rows_to_dashboard_rows(dialog.rows, dialog.columns)
-        if window_rows:
-            offset = window_rows.start - dialog.rows.start
-            self.keys_by_row = {row + offset: key for row, key in dialog.keys_by_row.items()}
+        located = terminal.locate_screen_rows(dialog.rows)
+        self.keys_by_row = {
+            window_row: dialog.keys_by_row[row] for window_row, row in located.items() if row in dialog.keys_by_row
+        }
+        window_rows = range(min(located), max(located) + 1) if located else range(0)
         is_whole = bool(window_rows) and not question.is_cut
         fully_visible = self._is_question_view_on_screen() and is_whole
         return PlacedQuestion(ShownQuestionState(question, fully_visible), window_rows)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from time import monotonic
 from typing import TYPE_CHECKING
 
 from textual.geometry import Offset, Region
@@ -17,9 +18,13 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
-from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS, CellPosition
+from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS
+from sot_tui.screens.terminals.viewport import CellPosition
+from sot_tui.screens.terminals.wrapping import BEYOND_ROW
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from textual import events
 
     from sot_tui.engine.client import TerminalViewer
@@ -73,11 +78,14 @@ class TerminalView(AutoConnectingTerminalView):
             super().__init__()
             self.lines = lines
 
-    def __init__(self, client: EngineClient, *, id: str) -> None:  # noqa: A002  (Textual's parameter name)
+    def __init__(self, client: EngineClient, *, id: str | None = None) -> None:  # noqa: A002  (Textual's parameter name)
         super().__init__(client, id=id)
         self.has_conversation = False
         """Whether there is a conversation to scroll in where the terminal has no history."""
         self._is_typing = False
+        self._typing_since = 0.0
+        self.is_input_held: Callable[[], bool] = lambda: False
+        """Whether input must not reach the agent although the user types here."""
         self._pending: _Pending = deque()
         self._sending_to: TerminalViewer | None = None
         self._selection_start = CellPosition(0, 0)
@@ -126,6 +134,8 @@ class TerminalView(AutoConnectingTerminalView):
         self._claimed = None
         if typing:
             self._reset_scroll()
+            self._typing_since = monotonic()
+            self._ends_pause.set()
         self._sync_driver_key_parsing_mode()
         self.repaint()
 
@@ -176,8 +186,9 @@ class TerminalView(AutoConnectingTerminalView):
 
     def on_unmount(self) -> None:
         """Leave typing mode, and reset the real cursor."""
-        self._is_typing = False
-        self._sync_driver_key_parsing_mode()
+        if self._is_typing:  # otherwise the user may be typing in another view
+            self._is_typing = False
+            self._sync_driver_key_parsing_mode()
         if self._cursor_state is not None:
             self._cursor_state = None
             write_to_terminal(self.app, _HIDE)
@@ -192,10 +203,11 @@ class TerminalView(AutoConnectingTerminalView):
 
     def send_input(self, item: KeyPress | MouseInput | str) -> None:
         """Queue a key, mouse event or paste for the agent. Ignored unless the user is typing here."""
-        if not self._is_typing:
+        if not self._is_typing or self.is_input_held():
             return
         if not isinstance(item, MouseInput):
-            self._reset_scroll()
+            if self._scroll_top is not None:
+                self.action_last()
             screen = self._screen
             claimed = self._claimed
             if screen and claimed and (screen.columns, screen.lines) != claimed[:2] and not self._pending:
@@ -255,17 +267,17 @@ class TerminalView(AutoConnectingTerminalView):
     def _agent_wants_mouse(self) -> bool:
         """Return whether mouse events go to the agent. They never do while the user is only watching the terminal."""
         screen = self._screen
-        return (
-            self._is_typing and self._viewer is not None and self._scroll_top is None and screen is not None
-        ) and bool(screen.modes & _MOUSE_MODES)
+        if not self._is_typing or self._viewer is None or self._scroll_top is not None or screen is None:
+            return False
+        return bool(screen.modes & _MOUSE_MODES) and not self.is_input_held()
 
     def _send_mouse_event(self, kind: str, event: events.MouseEvent, button: str) -> bool:
         """Send a mouse event to the agent, unless it is outside the agent's screen. Return whether it was sent."""
         screen = self._screen
-        column = event.x
-        line = event.y + self._hidden_top_row_count
-        if screen is None or not (0 <= column < screen.columns and 0 <= line < screen.lines):
+        shown = self._viewport.get_line(event.y)
+        if screen is None or shown is None or not 0 <= event.x < screen.columns:
             return False
+        line, column = shown.find_terminal_cell(event.x)
         self.send_input(MouseInput(kind, column, line, button, event.ctrl, event.meta, event.shift))
         return True
 
@@ -318,19 +330,34 @@ class TerminalView(AutoConnectingTerminalView):
                     self._set_screen_snapshot(newest)
                 else:
                     self._screen = newest
+                    self._arrange_lines()
                     # Keep the selection only if the new screen has the same text under it.
                     if text != self.selected_text:
                         self._selected_range = None
                     self.repaint()
             else:
                 text = self.selected_text
-            on_text = any(
-                cell.data.strip() for cell in (self._terminal_row_at_widget_line(event.y) or ())[max(0, event.x) :]
-            )
+            shown = self._viewport.get_line(event.y)
+            on_text = shown is not None and any(cell.data.strip() for cell in shown.cells[max(0, event.x) :])
             self.post_message(self.Marked(text) if text else self.Clicked(event.screen_y, on_text=on_text))
         elif self._held_button:
             self._send_mouse_event("release", event, self._held_button)
             self._held_button = ""
+
+    def on_click(self, event: events.Click) -> None:
+        """Select and copy the word under a double click, unless the agent takes the mouse."""
+        shown = self._viewport.get_line(event.y)
+        # A first click that began the typing has moved the text away from under the pointer.
+        has_just_begun = event.time - self._typing_since < self.app.CLICK_CHAIN_TIME_THRESHOLD
+        if (event.button, event.chain) != (1, 2) or shown is None or has_just_begun or self._agent_wants_mouse():
+            return
+        gaps = [column for column, cell in enumerate(shown.cells) if cell.data.isspace()]
+        start = max((gap + 1 for gap in gaps if gap <= event.x), default=0)
+        end = min((gap for gap in gaps if gap >= event.x), default=len(shown.cells))
+        if start <= event.x < end:
+            self._selected_range = (CellPosition(event.y, start), CellPosition(event.y, end - 1))
+            self.repaint()
+            self.post_message(self.Marked(self.selected_text))
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         self._scroll_by_wheel(event, "up", -1)
@@ -363,17 +390,25 @@ class TerminalView(AutoConnectingTerminalView):
     def unwrapped_text(self) -> str:
         """The visible text, with wrapped lines joined as the program wrote them."""
         return self._get_text_between_cells(
-            CellPosition(0, 0), CellPosition(max(0, self.size.height - 1), 1 << 16)
+            CellPosition(0, 0), CellPosition(max(0, self.size.height - 1), BEYOND_ROW)
         ).rstrip("\n")
 
     def _get_text_between_cells(self, begin: CellPosition, end: CellPosition) -> str:
-        """Return the text between two cells. A line that the terminal wrapped is joined, keeping its spaces."""
+        """Return the text between two cells. A line that was wrapped is joined, keeping its spaces."""
+        lines = self._viewport.lines
+        if begin.line >= len(lines):
+            return ""
+        end = min(end, CellPosition(len(lines) - 1, BEYOND_ROW))
+        first_row, first_column = lines[begin.line].find_terminal_cell(begin.column)
+        last_row, last_column = lines[end.line].find_terminal_cell(end.column)
         parts = []
-        for line in range(begin.line, end.line + 1):
-            row = self._terminal_row_at_widget_line(line) or ()
-            start = begin.column if line == begin.line else 0
-            stop = end.column + 1 if line == end.line else len(row)
-            wrapped_cells = self._count_cells_on_soft_wrapped_line(line) if line < end.line else 0
+        for number in range(first_row, last_row + 1):
+            row, wrapped_cells = self._get_row(number)
+            start = first_column if number == first_row else 0
+            stop = len(row)
+            if number == last_row:
+                stop = last_column + 1
+                wrapped_cells = 0
             wrapped_text = "".join(cell.data for cell in row[start:wrapped_cells])
             parts.append(wrapped_text + "".join(cell.data for cell in row[max(start, wrapped_cells) : stop]).rstrip())
             if not wrapped_cells:

@@ -1,32 +1,28 @@
-"""The wall: a read-only grid of up to nine agents' terminals or conversations. It never resizes a terminal.
+"""The grid: up to nine agents side by side, or an agent and its shell. The user can type in any tile.
 
-It shows the agents that the user has marked. If fewer than two are marked, it adds those that need the user or are
-working. A tile keeps its position until a more important agent needs the space.
+A terminal takes its tile's size once the user types there. The others are wrapped. While the user types, no tile
+moves or changes its agent.
 """
 
 from __future__ import annotations
 
 import math
-from time import monotonic
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Protocol
 
 from textual import on
-from textual.containers import Vertical
 from textual.content import Content
 
-from sot_tui.base.plurals import pluralize
-from sot_tui.fleet.overview import AgentListEntry, AgentListSection
-from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import State
+from sot_tui.engine.client import CommandOutcome, TerminalUnavailable
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.answers import questions, rows
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.conversation.values import transcript_for_agent
-from sot_tui.screens.conversation.view import ConversationView
-from sot_tui.screens.list import wording
+from sot_tui.screens.list.layout import limit_terminal_size
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.terminals.live import AutoConnectingTerminalView
+from sot_tui.screens.terminals.grid_agents import MIN_TILES, choose_agents_for_tiles
+from sot_tui.screens.terminals.tile import GridTile
+from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, can_type_to
+from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
@@ -36,103 +32,50 @@ if TYPE_CHECKING:
     from textual.events import Click
 
     from sot_tui.screens.actions import UserAction
-    from sot_tui.screens.window_state import DashboardState, MachineState
+    from sot_tui.screens.terminals.typing_session import TypingSession
+    from sot_tui.screens.window_state import MachineState
 
 MAX_TILES = 9
-MIN_TILES = 2
-POLL_SECS = 0.5
-"""All terminals are polled at the same instants, so that the wall is painted once for all of them."""
 _TILE_COLUMNS = 38
 _TILE_ROWS = 7
 _SIDE = 3
-_ACTIVE = (AgentListSection.NEEDS, AgentListSection.WORKING)
-_HEADING_CELLS = 40
+_FRAME_CELLS = 2
+_BAR_ROWS = 3
 
 
-def _can_show_agent_as_tile(machine: MachineState, line: AgentListEntry) -> bool:
-    """Return whether an agent can get a tile in the grid.
+class GridHost(Protocol):
+    """What the grid needs from the main screen."""
 
-    Its machine must be reachable and its terminal running. An agent without a terminal needs an ongoing conversation.
-    """
-    if machine.outage:
-        return False
-    if line.agent.row:
-        return not (line.agent.end_reason or line.agent.is_resting)
-    return line.state is not State.ENDED and bool(transcript_for_agent(machine.dashboard, line))
+    typing: TypingSession
 
-
-def choose_agents_for_tiles(
-    dashboard: DashboardState, previous: Sequence[str], capacity: int, selected: str
-) -> list[str]:
-    """Return the ids of the agents to show in the terminal grid, one for each tile, in order.
-
-    `previous` lists the agents shown now. Those that stay keep their position, and `selected` is preferred.
-    """
-    lines = (
-        line
-        for line in dashboard.all_agents.entries.values()
-        if _can_show_agent_as_tile(dashboard.get_machine(line), line)
-    )
-    sections = {line.identity: line.sort_key.section for line in lines}
-    wanted = [key for key in sections if key in dashboard.marked]
-    if len(wanted) < MIN_TILES:
-        # The tile under the cursor comes first, then the list's sections in order. Within a section, the agents that
-        # have a tile already come first.
-        ranked = sorted(
-            (key for key in sections if key not in wanted),
-            key=lambda key: (not (key == selected and key in previous), sections[key], key not in previous),
-        )
-        wanted += [key for key in ranked if sections[key] in _ACTIVE or key in previous]
-        if len(wanted) < MIN_TILES:
-            wanted += [key for key in ranked if key not in wanted]
-    wanted = wanted[:capacity]
-    new = (key for key in wanted if key not in previous)
-    # A new agent takes the place of one that has left, so that the others do not move.
-    return [*filter(None, [key if key in wanted else next(new, "") for key in previous]), *new]
+    def enter_from_grid(self, agent: str, shown: Sequence[str], *, full_screen: bool) -> None: ...
+    def return_to_visit(self, visit: TerminalVisit, *, is_switch: bool = True) -> None: ...
+    def leave_for_entry(self, key: str) -> None: ...
+    def get_new_terminal_size(self) -> tuple[int, int]: ...
 
 
-class _TerminalTile(AutoConnectingTerminalView, can_focus=False):
-    """A read-only terminal that polls on the wall's shared schedule, every `POLL_SECS`."""
-
-    def _next_poll_delay(self, spent: float) -> float:
-        del spent
-        return POLL_SECS - monotonic() % POLL_SECS
-
-    @on(AutoConnectingTerminalView.Changed)
-    def _stop_change_event_bubbling(self, event: AutoConnectingTerminalView.Changed) -> None:
-        event.stop()
-
-
-class _ConversationTile(ConversationView, can_focus=False):
-    ALLOW_SELECT = False
-
-
-class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
-    """A grid of agent terminals. It returns the agent that the user picked, and all agents that it showed."""
+class TerminalGridScreen(BaseScreen[None]):
+    """A grid of agents' terminals. `previous` lists the agents that it showed when it was last open."""
 
     KEY_CONTEXT = KeyContext.WALL
     HIDES_UNAVAILABLE_KEYS = True
     BLANK = True
+    TILE_COUNT = MAX_TILES
     DEFAULT_CSS = """
     TerminalGridScreen #tiles { layout: grid; }
-    TerminalGridScreen .tile { border: round $foreground 25%; border-title-color: $foreground; }
-    TerminalGridScreen .tile.asks { border: round $state-blocked; }
-    TerminalGridScreen .tile.here { border: heavy $primary; }
-    TerminalGridScreen .question { height: auto; text-wrap: nowrap; }
     TerminalGridScreen #none { padding: 1 2; }
     """
 
-    def __init__(self, machine_state: MachineState, selected: str, previous: Sequence[str]) -> None:
+    def __init__(self, machine_state: MachineState, host: GridHost, selected: str, previous: Sequence[str]) -> None:
         super().__init__(machine_state)
+        self._host = host
+        self._typing = host.typing
         self.selected = selected
         self.shown = list(previous)
-        self._views = [_TerminalTile(machine_state.client) for _ in range(MAX_TILES)]
-        self._conversations = [_ConversationTile() for _ in range(MAX_TILES)]
-        self._questions = [show.SanitizedTextWidget(classes="question") for _ in range(MAX_TILES)]
-        parts = zip(self._views, self._conversations, self._questions, strict=True)
-        self._tiles = [Vertical(*children, classes="tile") for children in parts]
-        self._titles = [Content("")] * MAX_TILES
+        self._tiles = [GridTile(self.dashboard) for _ in range(self.TILE_COUNT)]
         self._grid_columns = 1
+        self._resized: dict[str, tuple[int, int]] = {}
+        """The size of each agent's terminal that has taken its tile's."""
 
     def compose(self) -> ComposeResult:
         yield StuckLockBanner(self.machine_state)
@@ -147,77 +90,49 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.WALL)
 
+    @property
+    def _is_typing(self) -> bool:
+        return self._typing.place is not None and self._typing.place.screen is self
+
+    @property
+    def selected_tile(self) -> GridTile:
+        return self._tiles[self.shown.index(self.selected)]
+
     def refresh_on_clock_tick(self) -> None:
         """Choose which agents the grid shows, and update the tile of each."""
         width, height = self.app.size
-        across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, (height - 3) // _TILE_ROWS))
-        shown = choose_agents_for_tiles(
-            self.machine_state.dashboard, self.shown, max(MIN_TILES, across * down), self.selected
-        )
-        self.shown = shown
-        if self.selected not in shown:
-            self.selected = shown[0] if shown else ""
+        height -= _BAR_ROWS
+        across, down = (max(1, min(_SIDE, fit)) for fit in (width // _TILE_COLUMNS, height // _TILE_ROWS))
+        if not self._is_typing:
+            self._choose_agents(max(MIN_TILES, across * down))
+        shown = self.shown
         self._grid_columns = max(1, min(across, math.ceil(math.sqrt(len(shown)))))
+        grid_rows = max(1, math.ceil(len(shown) / self._grid_columns))
         grid = self.get_cached_child("tiles", show.NonPaintingContainer).styles
         if grid.grid_size_columns != self._grid_columns:
             grid.grid_size_columns = self._grid_columns  # assigning even the same number would repaint everything
         self.get_cached_child("none", show.SanitizedTextWidget).display = not shown
-        for at, (tile, view, conversation) in enumerate(
-            zip(self._tiles, self._views, self._conversations, strict=True)
-        ):
-            line = self.machine_state.find_agent_list_entry(shown[at]) if at < len(shown) else None
-            tile.display = line is not None
-            machine = self.dashboard.get_machine(line)
-            fleet = machine.fleet
-            row = line.agent.row if line else None
-            view.display = row is not None
-            conversation.display = row is None
-            view.switch_to_agent_terminal(row, machine.client)
-            is_growing = line is not None and line.state is State.WORKING
-            conversation.show_transcript(
-                None if row else transcript_for_agent(machine.dashboard, line), is_growing=is_growing
-            )
-            if line is not None:
-                tile_rows = (height - 3) // math.ceil(len(shown) / self._grid_columns) - 2
-                question = self._render_question_preview_for_tile(line, width // self._grid_columns - 2, tile_rows)
-                self._questions[at].display = bool(question)
-                self._questions[at].set_content(question)
-                tile.set_class(line.why is AttentionReason.BLOCKED, "asks")
-                tile.set_class(shown[at] == self.selected, "here")
-                shape, part = wording.get_state_symbol_and_colour(line)
-                heading = show.fit_to_width(show.sanitize(line.label.title or line.caption), _HEADING_CELLS).rstrip()
-                name = show.make_sanitized_content(f"{shape} {heading}  ", f"b $state-{part}")
-                title = name + show.make_sanitized_content(
-                    wording.format_agent_summary(fleet, line, machine.now()), "$second"
-                )
-                if title != self._titles[at]:
-                    self._titles[at] = title
-                    tile.border_title = title
+        self.get_cached_child("message", StatusMessageLine).set_class(self._is_typing, "one-line")
+        size = (width // self._grid_columns - _FRAME_CELLS, height // grid_rows - _FRAME_CELLS)
+        for at, tile in enumerate(self._tiles):
+            key = shown[at] if at < len(shown) else ""
+            tile.display = bool(key)
+            tile.show_agent(self.machine_state.find_agent_list_entry(key), size, is_selected=key == self.selected)
+        self._follow_typed_terminal()
 
     on_resize = refresh_from_agent_snapshot = refresh_on_clock_tick
 
-    def _render_question_preview_for_tile(self, line: AgentListEntry, width: int, height: int) -> Content:
-        """Return the first lines of the question that an agent is waiting on, to show in its tile of the grid.
-
-        The tile's own content is not enough: a terminal may show only the answer options, and a conversation may not
-        show the question at all.
-        """
-        machine = self.dashboard.get_machine(line)
-        fleet = machine.fleet
-        now = machine.now()
-        if line.state is not State.BLOCKED:
-            return Content("")
-        asked = questions.find_reported_question(line.agent, now) or questions.question_from_summary(
-            wording.format_agent_summary(fleet, line, now)
-        )
-        text = rows.render_question_text(asked, width, tinted=not self.app.native_ansi_color)
-        shown = text[: max(1, height * 2 // 3 - 1)]
-        hidden = pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
-        return Content("\n").join(row.content for row in (rows.render_divider_line(hidden, width, "$second"), *shown))
+    def _choose_agents(self, capacity: int) -> None:
+        self.shown = choose_agents_for_tiles(self.dashboard, self.shown, capacity, self.selected)
+        if self.selected not in self.shown:
+            self.selected = self.shown[0] if self.shown else ""
 
     def on_mount(self) -> None:
-        """Show the tiles, and report any marked agents that did not get one."""
         self.refresh_on_clock_tick()
+        self._finish_opening()
+
+    def _finish_opening(self) -> None:
+        """Report any marked agents that did not get a tile."""
         names = self.machine_state.format_agent_names(self.dashboard.marked.difference(self.shown))
         if names:
             self.call_later(self.machine_state.show_success, f"No room or no terminal here for {names}")
@@ -236,14 +151,134 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
         line = self.machine_state.find_agent_list_entry(self.selected)
         return "read" if action.name == "open" and line and not line.agent.row else action.label
 
+    def update_key_hint_line(self) -> None:
+        if self._is_typing:
+            self.get_cached_child("keys", KeyHintLine).show_hints((), self._build_typing_hints())
+        else:
+            super().update_key_hint_line()
+
+    def _build_typing_hints(self) -> list[tuple[Content, str]]:
+        return self._typing.build_key_hints("grid", KeyContext.WALL)
+
+    def show_push_notification_inline(self, words: str, *, succeeded: bool) -> bool:
+        """Use the status line while the user types, since a pop-up could cover their text."""
+        if self._is_typing:
+            self.machine_state.show_command_result(CommandOutcome(succeeded, words))
+        return self._is_typing
+
+    # -- typing --------------------------------------------------------------------------------------------------------
+
+    def _type_in_tile(self, agent: str, *, is_switch: bool = False) -> None:
+        if agent not in self.shown:
+            return
+        self._unfocus_tiles()
+        self.selected = agent
+        view = self.selected_tile.view
+        visit = self._describe_visit()
+        place = TypingPlace(self, view, self.action_leave, partial(self._return_to_visit, visit, is_switch=False))
+        self._typing.begin(place, visit, is_switch=is_switch)
+        view.can_focus = True
+        self.set_focus(view)
+        self.refresh_on_clock_tick()
+        self._typing.send_first_key()
+
+    def _describe_visit(self) -> TerminalVisit:
+        return TerminalVisit(self.selected)
+
+    def _return_to_visit(self, visit: TerminalVisit, *, is_switch: bool) -> None:
+        if self.is_open and visit.agent in self.shown:
+            self._type_in_tile(visit.agent, is_switch=is_switch)
+        else:
+            self._host.return_to_visit(visit, is_switch=is_switch)
+
+    def _unfocus_tiles(self) -> None:
+        self.set_focus(None)
+        for tile in self._tiles:
+            tile.view.can_focus = False
+
+    @on(TerminalView.Changed)
+    @on(TerminalView.Resized)
+    def _follow_typed_terminal(self) -> None:
+        """Stop typing if the terminal has closed. Otherwise give it the size of its tile."""
+        if not self._is_typing or self._typing.leave_if_terminal_closed():
+            return
+        tile = self.selected_tile
+        if tile.view.is_typing and tile.size.area:
+            size = limit_terminal_size(*tile.size)
+            self._resized[self.selected] = size
+            tile.view.queue_resize_to_dashboard_size(size, self._typing.window_name)
+        entry = self.machine_state.find_agent_list_entry(self.selected)
+        if entry:
+            self._typing.mark_watched_turn_seen(entry, self)
+        self.update_key_hint_line()
+
+    def on_unmount(self) -> None:
+        """Give terminals their room back. An agent cannot draw a whole dialog in a small tile."""
+        columns, rows = self._host.get_new_terminal_size()
+        for agent, (tile_columns, tile_rows) in self._resized.items():
+            is_cramped = tile_columns < columns - _FRAME_CELLS or tile_rows < rows - _FRAME_CELLS
+            if is_cramped and self.app.is_running:
+                self.app.run_worker(self._restore_size(agent, (columns, rows)), exit_on_error=False)
+
+    async def _restore_size(self, agent: str, size: tuple[int, int]) -> None:
+        entry = self.machine_state.find_agent_list_entry(agent)
+        if entry is None or entry.agent.row is None:
+            return
+        viewer = await self.dashboard.get_machine(entry).client.open_viewer(entry.agent.row.id)
+        if isinstance(viewer, TerminalUnavailable):
+            return
+        try:
+            status = await viewer.fetch_terminal_status()
+            is_typed_here = self._typing.place is not None and self._typing.visit.agent == agent
+            # If someone has typed in it elsewhere since, the size is theirs.
+            if status.sized_by == self._typing.window_name and not is_typed_here:
+                await viewer.resize(*size, status.sized_by)
+        finally:
+            await viewer.close()
+
+    # -- the mouse and the keys ----------------------------------------------------------------------------------------
+
     def on_click(self, event: Click) -> None:
-        """Enter the terminal that was clicked."""
-        for key, tile in zip(self.shown, self._tiles, strict=False):
-            if self.is_active and tile.region.contains_point(event.screen_offset):
-                self.dismiss((key, self.shown))
+        """Type in the tile that was clicked."""
+        tiles = zip(self.shown, self._tiles, strict=False)
+        agent = next((key for key, tile in tiles if tile.region.contains_point(event.screen_offset)), "")
+        if not agent or not self.is_active:
+            return
+        if not self._is_typing:
+            self.selected = agent
+            self.action_open()
+        elif agent == self.selected:
+            self._typing.release_held_keys()
+        else:
+            self._type_in_tile(agent, is_switch=True)
+
+    @on(TerminalView.Refused)
+    def _show_terminal_input_error(self, event: TerminalView.Refused) -> None:
+        self.machine_state.show_error(event.why)
+
+    @on(TerminalView.Marked)
+    def _copy_selected_terminal_text(self, event: TerminalView.Marked) -> None:
+        self.copy_with_notice(event.text)
 
     def action_open(self) -> None:
-        self.dismiss((self.selected, self.shown))
+        if can_type_to(self.dashboard, self.machine_state.find_agent_list_entry(self.selected)):
+            self._type_in_tile(self.selected)
+        else:
+            self._host.enter_from_grid(self.selected, self.shown, full_screen=False)
+
+    def action_zoom(self) -> None:
+        self._host.enter_from_grid(self.selected, self.shown, full_screen=True)
+
+    def action_leave(self) -> None:
+        self._typing.end()
+        self._unfocus_tiles()
+        self.refresh_on_clock_tick()
+        self.update_key_hint_line()
+
+    def action_previous_terminal(self) -> None:
+        visit = self._typing.choose_visit_to_return_to(is_at_last=self.selected == self._typing.visit.agent)
+        if visit:
+            self._return_to_visit(visit, is_switch=True)
 
     async def action_next_waiting(self) -> None:
         await self.app.run_action("next_waiting")
@@ -264,3 +299,28 @@ class TerminalGridScreen(BaseScreen[tuple[str, list[str]]]):
 
     def action_down(self) -> None:
         self._move_selection(self._grid_columns)
+
+
+class AgentAndShellScreen(TerminalGridScreen):
+    """The grid with only an agent and its shell. It is open for as long as the user types in one of the two."""
+
+    TILE_COUNT = 2
+
+    def __init__(self, machine_state: MachineState, host: GridHost, visit: TerminalVisit, *, is_switch: bool) -> None:
+        super().__init__(machine_state, host, visit.agent, visit.pair)
+        self._is_switch = is_switch
+
+    def _choose_agents(self, capacity: int) -> None:
+        """Keep the two."""
+
+    def _finish_opening(self) -> None:
+        self._type_in_tile(self.selected, is_switch=self._is_switch)
+
+    def _describe_visit(self) -> TerminalVisit:
+        return TerminalVisit(self.selected, pair=tuple(self.shown))
+
+    def _build_typing_hints(self) -> list[tuple[Content, str]]:
+        return self._typing.build_key_hints("list", KeyContext.AGENTS)
+
+    def action_leave(self) -> None:
+        self._host.leave_for_entry(self.shown[0])

@@ -11,6 +11,7 @@ from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.key_router import KeyRouter
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.machines.status import OFFLINE, MachineOutage
+from sot_tui.screens.terminals import typing_session
 from sot_tui.screens.terminals.question_placement import ShownQuestionState
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.window_state import DashboardState
@@ -25,7 +26,7 @@ OUTAGE = MachineOutage("atlas", OFFLINE, "no route", NOW - 240, NOW - 240)
 def clock(monkeypatch):
     """Stop the list's monotonic clock at `clock.now`."""
     stopped = SimpleNamespace(now=1000.0)
-    for module in (agent_list, answering, selection, terminal_focus, lines):
+    for module in (agent_list, answering, selection, typing_session, lines):
         monkeypatch.setattr(module, "monotonic", lambda: stopped.now)
     return stopped
 
@@ -120,9 +121,10 @@ class Window:
             pane=self.pane,
             full_screen=False,
             prompt_bar=SimpleNamespace(forward_action_to_prompt_box=ignore),
-            list_and_pane_layout=SimpleNamespace(has_typing_room=True),
-            get_focused_terminal_size=lambda _rows: (80, 24),
-            count_covered_rows=int,
+            list_and_pane_layout=SimpleNamespace(has_reading_room=True),
+            get_typing_size=lambda: (80, 24),
+            is_typing=False,
+            rail=SimpleNamespace(forget_places=ignore),
         )
         self.selection = selection.AgentSelection(self.state, on_move=self._show_selection, in_use=lambda: self.in_use)
         self.selection.filter = SimpleNamespace(text="", display=False)

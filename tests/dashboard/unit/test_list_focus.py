@@ -106,8 +106,7 @@ async def test_turn_that_ends_in_an_unwatched_terminal_stays_unseen(window, is_a
 async def test_grid_enters_no_other_terminal_if_the_picked_agent_is_gone(window):
     picked = window.entry("web").identity
     remove(window, "web")
-    window.screen.app.push_screen = lambda _grid, on_pick: on_pick((picked, []))
-    window.focus.open_terminal_grid()
+    window.focus.enter_from_grid(picked, [], full_screen=False)
     assert not window.focus.is_typing_into_agent
 
 

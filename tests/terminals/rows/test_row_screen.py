@@ -114,7 +114,7 @@ async def rowed(
             rowed = Rowed(opened, row)
             if key == "enter":
                 await opened.until(lambda: opened.nav.is_typing_into_agent_terminal, "it takes the keys")
-                await opened.until(lambda: rowed.agent_size == opened.nav.terminal_size(), "its size")
+                await opened.until(lambda: rowed.agent_size == opened.nav._cockpit.get_typing_size(), "its size")
             await opened.until(lambda: rowed.agent_size != (0, 0), "a first screen")
         yield Rowed(opened, row)
 
@@ -305,7 +305,6 @@ async def test_read_only_viewer_sends_no_key_to_the_row(comm_home: Path) -> None
         before = one.agent_size
         await one.type("X", "y")
         assert one.agent_size == before == (120, 40), "who looks changes no size"
-        await one.opened.until(lambda: "cut at the right edge" in one.says("card"), "that it is cut")
         assert not one.wait_for_text("X")
 
 

@@ -97,11 +97,8 @@ async def test_watched_terminal_gets_no_input_and_cannot_copy(monkeypatch):
         viewer.copy("in the background")
         await pilot.pause()
         assert (viewer.typed, app.copied) == ([], ["while typing"])
-        mapped = [
-            bool(view.map_terminal_rows_to_dashboard_rows(rows, columns))
-            for rows, columns in ((range(4, 12), 30), (range(4, 12), 41), (range(3, 12), 30), (range(4, 13), 30))
-        ]
-        assert mapped == [True, False, False, False]
+        located = [bool(view.locate_screen_rows(rows)) for rows in (range(4, 12), range(3, 12), range(4, 13))]
+        assert located == [True, False, False]
 
 
 async def test_input_reaches_its_own_terminal_in_order_after_the_view_switches_machines(monkeypatch):

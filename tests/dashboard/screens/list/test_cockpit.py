@@ -110,15 +110,21 @@ def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections
 
 
 @pytest.mark.parametrize(
-    ("size", "typed"),
-    [((50, 20), (50, 16)), ((80, 24), (80, 20)), ((100, 50), (99, 26)), ((120, 40), (60, 36)), ((200, 60), (120, 50))],
+    ("size", "new", "typed"),
+    [
+        ((50, 20), (50, 16), (50, 16)),
+        ((80, 24), (80, 20), (80, 20)),
+        ((100, 50), (99, 26), (80, 46)),
+        ((120, 40), (60, 36), (94, 36)),
+        ((200, 60), (120, 50), (166, 56)),
+    ],
 )
-async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_size(size, typed):
+async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_size(size, new, typed):
     async with open_scene({"a": "o", "b": "o"}, size) as one:
         await press(one, "j", "k", "v", "Z", "escape", "w", "escape")
         viewer = one.engine.viewers["a"]
         assert (size_of(viewer), viewer.sized_by, viewer.typed) == ((80, 24), "", [])
-        assert one.nav.terminal_size() == typed, "what a new one begins with"
+        assert one.nav.terminal_size() == new, "what a new one begins with"
         await press(one, "enter")
         assert size_of(viewer) == one.nav.pane.view.size == typed
         await press(one, "f12", "Z")
@@ -134,9 +140,9 @@ async def test_banner_changes_the_size_of_a_focused_terminal_but_not_of_a_new_on
         await one.until(lambda: one.nav.query_one("#banners").outer_size.height == 1)
         assert one.nav.terminal_size() == (120, 50)
         await press(one, "enter")
-        await one.until(lambda: size_of(one.engine.viewers["a"]) == (120, 49))
+        await one.until(lambda: size_of(one.engine.viewers["a"]) == (166, 55))
         one.engine.show(free)
-        await one.until(lambda: size_of(one.engine.viewers["a"]) == (120, 50))
+        await one.until(lambda: size_of(one.engine.viewers["a"]) == (166, 56))
 
 
 async def test_moving_the_cursor_past_ten_lines_opens_none_of_their_terminals(monkeypatch):

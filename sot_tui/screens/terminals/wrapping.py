@@ -1,0 +1,169 @@
+"""Wraps a terminal's rows for a place that is narrower than the terminal. The terminal itself is not changed.
+
+Rules and gaps are shortened first. What still does not fit breaks between words, and keeps its indent:
+
+    ───────────────────────────────────          ────────────────────
+    ● Serving the shop on port 18771       →     ● Serving the shop
+      Opus                          42%            on port 18771
+                                                   Opus           42%
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+from functools import lru_cache
+from typing import TYPE_CHECKING
+
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.wake.cells import BLANK, Cell
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+CellRow = tuple[Cell, ...]
+BEYOND_ROW = 1 << 16
+"""More columns than any row has."""
+_FILLER = re.compile(r"([ ─━═╌┄▀▄▔▁])\1{2,}")
+"""A gap or a rule, which means the same at any length."""
+_LEAST_FILLER_CELLS = 2
+_INDENT = re.compile(r" *(?:[^\w\s] +)?")
+"""The blanks at the start of a row, with a bullet or a prompt sign."""
+_CACHED_ROWS = 1024
+
+
+class TerminalRow(NamedTuple):
+    """A row of a terminal, and how many of its cells hold text that the terminal wrapped onto the next row."""
+
+    cells: CellRow
+    wrapped: int = 0
+
+
+class ShownLine(NamedTuple):
+    """One line as it is drawn, and where its cells are in the terminal."""
+
+    cells: CellRow
+    base_row: int
+    offsets: Sequence[int] = range(BEYOND_ROW)
+    """For each cell, its column plus `BEYOND_ROW` for each row that it is below `base_row`. They never decrease."""
+
+    @property
+    def is_blank(self) -> bool:
+        return is_row_blank(self.cells)
+
+    def find_terminal_cell(self, column: int) -> tuple[int, int]:
+        """Return the terminal's row and column for a column of this line, or else for its last cell."""
+        rows_below, terminal_column = divmod(self.offsets[min(column, len(self.offsets) - 1)], BEYOND_ROW)
+        return self.base_row + rows_below, terminal_column
+
+    def find_column(self, row: int, column: int) -> int:
+        """Return the first column of this line that does not come before a cell of the terminal."""
+        return bisect_left(self.offsets, (row - self.base_row) * BEYOND_ROW + column)
+
+    @property
+    def terminal_rows(self) -> range:
+        first_row, _ = self.find_terminal_cell(0)
+        last_row, _ = self.find_terminal_cell(BEYOND_ROW)
+        return range(first_row, last_row + 1)
+
+
+def is_row_blank(cells: CellRow) -> bool:
+    """Return whether a row has neither text nor a background colour."""
+    if cells.count(BLANK) == len(cells):  # the usual case, and quick to test
+        return True
+    return not any(cell.data.strip() or cell.bg != "default" for cell in cells)
+
+
+def wrap_rows(rows: Iterable[TerminalRow], first_row: int, width: int) -> list[ShownLine]:
+    """Return the lines that show all text of these rows in `width` columns. `first_row` numbers the first of them."""
+    lines = []
+    base_row = first_row
+    for joined in _group_continued_rows(rows):
+        lines += [ShownLine(cells, base_row, offsets) for cells, offsets in _wrap_printed_line(joined, width)]
+        base_row += len(joined)
+    return lines
+
+
+def drop_blank_lines(lines: Sequence[ShownLine], count: int) -> list[ShownLine]:
+    """Leave out up to `count` blank lines that another blank line follows.
+
+    A full-screen agent has its text at the top and its input box at the bottom, and both should stay in sight.
+    """
+    kept: list[ShownLine] = []
+    was_blank = False
+    for line in lines:
+        is_blank = count > 0 and line.is_blank
+        if is_blank and was_blank:
+            kept.pop()
+            count -= 1
+        kept.append(line)
+        was_blank = is_blank
+    return kept
+
+
+def _group_continued_rows(rows: Iterable[TerminalRow]) -> Iterator[tuple[TerminalRow, ...]]:
+    group = []
+    for row in rows:
+        group.append(row)
+        if not row.wrapped:
+            yield tuple(group)
+            group = []
+    if group:
+        yield tuple(group)
+
+
+@lru_cache(_CACHED_ROWS)
+def _wrap_printed_line(rows: tuple[TerminalRow, ...], width: int) -> list[tuple[CellRow, Sequence[int]]]:
+    """Return the cells and offsets of each piece of one line that the program printed."""
+    cells: list[Cell] = []
+    offsets: list[int] = []
+    for number, row in enumerate(rows):
+        written = row.cells[: row.wrapped or None]
+        cells += written
+        offsets += range(number * BEYOND_ROW, number * BEYOND_ROW + len(written))
+    # One character stands for each cell. "\0" is the right half of a wide character.
+    text = "".join([cell.data[:1] or "\0" for cell in cells]).rstrip(" ")
+    if len(rows) == 1 and len(text) <= width:
+        return [(rows[0].cells, range(BEYOND_ROW))]
+    for start, end in _choose_filler_to_drop(text, width):
+        text = text[:start] + text[end:]
+        del cells[start:end], offsets[start:end]
+    return [
+        ((BLANK,) * indent + tuple(cells[start:end]), [offsets[start]] * indent + offsets[start:end])
+        for indent, start, end in _break_between_words(text, width)
+    ]
+
+
+def _choose_filler_to_drop(text: str, width: int) -> list[tuple[int, int]]:
+    """Return the ranges to cut from the longest gaps and rules so that the text fits, from right to left."""
+    excess = len(text) - width
+    cuts = []
+    for filler in sorted(_FILLER.finditer(text), key=lambda match: -len(match[0])):
+        # An indent has a meaning in code. Only a very deep one is taken for text that is aligned to the right.
+        is_indent = not any(map(str.isalpha, text[: filler.start()])) and filler[1] == " " and filler.end() < width // 2
+        length = min(excess, len(filler[0]) - _LEAST_FILLER_CELLS)
+        if length > 0 and not is_indent:
+            cuts.append((filler.end() - length, filler.end()))
+            excess -= length
+    return sorted(cuts, reverse=True)
+
+
+def _break_between_words(text: str, width: int) -> Iterator[tuple[int, int, int]]:
+    """Yield the indent, the start and the end of each piece. A word breaks only if it is longer than a line."""
+    margin = _INDENT.match(text)
+    margin_cells = margin.end() if margin else 0
+    indent = 0
+    start = 0
+    while len(text) - start > width - indent:
+        end = start + width - indent
+        gap = text.rfind(" ", max(start + 1, margin_cells), end + 1)
+        if gap >= 0:
+            yield indent, start, gap
+            start = gap + 1
+        else:
+            if text[end] == "\0" and end - 1 > start:
+                end -= 1
+            yield indent, start, end
+            start = end
+        indent = min(margin_cells, width // 3)
+    yield indent, start, start + width - indent

@@ -1,0 +1,190 @@
+"""Typing beside the rail and in the grid: keys reach the terminal that the user chose, or nothing at all."""
+
+import pytest
+
+from sot_tui.engine.client import AnswerDialog, MarkTurnSeen
+from sot_tui.screens.answers import guards
+from sot_tui.screens.list.terminal_focus import TerminalLeaveDestination
+from sot_tui.screens.widgets import lines
+from tests.support.screens.scenes import Scene, click_words, open_scene, permission_dialog, press, terminal
+from tests.terminals.screens.test_key_order import BRACKET, F12, Slow, burst, typed
+
+THREE = {"api": "o", "web": "o", "zoo": "o"}
+
+
+@pytest.fixture(autouse=True)
+def no_pauses(monkeypatch):
+    """No guard here may rely on the user's being quick."""
+    monkeypatch.setattr(guards, "PAUSE_SECS", 0)
+    monkeypatch.setattr(lines, "CLICK_GRACE_SECS", 0)
+
+
+def size_of(one, name):
+    screen = one.engine.viewers[name].terminal.snapshot(0.0)
+    return screen.columns, screen.lines
+
+
+def read_rail(one):
+    return [line.partition("│")[0].strip() for line in one.screen_text().split("\n")[1:-2]]
+
+
+async def type_to(one, name):
+    one.nav.go_to(f"row:{name}")
+    await press(one, "enter")
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 40)])
+async def test_two_keys_flip_between_the_last_two_terminals(size):
+    async with open_scene(Slow(THREE), size) as one:
+        await burst(one, f"\ra{F12}jj\rb{F12}-c{BRACKET}-d{F12}-e")
+        assert [typed(one, name) for name in THREE] == ["ace", "", "bd"]
+        assert "^] - previous" in one.screen_text()
+
+
+async def test_key_returns_to_the_last_terminal_after_a_question_elsewhere():
+    async with open_scene(THREE) as one:
+        await burst(one, f"\r{F12}j\ra")
+        one.engine.put("zoo", "? make")
+        await press(one, "f9", "minus", "b")
+        assert [typed(one, name) for name in THREE] == ["", "ab", ""]
+
+
+async def test_click_in_the_rail_clears_finished_and_the_keys_right_behind_it_go_there():
+    async with open_scene(Slow({"api": "+ Done", "web": "o"})) as one:
+        await type_to(one, "web")
+        await burst(one, "a\x1b[<0;5;2M\x1b[<0;5;2mquit")
+        await one.until(lambda: typed(one, "api") == "quit")
+        assert typed(one, "web") == "a"
+        assert len(one.engine.commands_of_type(MarkTurnSeen)) == 1
+
+
+async def test_rail_keeps_its_rows_and_shows_a_new_need():
+    async with open_scene(THREE) as one:
+        await type_to(one, "web")
+        one.engine.put("zoo", "? make")
+        one.engine.put("new", "? make")
+        await one.until(lambda: read_rail(one)[:4] == ["○ api", "▌○ web", "◆ zoo", "◆ new"])
+
+
+async def test_rail_names_a_need_that_is_out_of_sight():
+    async with open_scene({f"a{number:02}": "o" for number in range(60)}) as one:
+        await press(one, "enter")
+        one.engine.put("a59", "+ Done")
+        await one.until(lambda: "✓ a59" in read_rail(one))
+        await click_words(one, "✓ a59")
+        await press(one, "x")
+        assert typed(one, "a59") == "x"
+
+
+@pytest.mark.parametrize("way", ["rail", "previous", "grid"])
+@pytest.mark.parametrize("is_reported", [True, False])
+async def test_sentences_do_not_answer_a_dialog_that_the_user_has_switched_to(way, is_reported):
+    async with open_scene(THREE) as one:
+        await burst(one, f"\r{F12}j" + ("w\r" if way == "grid" else "\r"))
+        if is_reported:
+            one.engine.put("api", "? make")
+        else:
+            one.engine.viewers["api"].terminal.feed(
+                f"\n{permission_dialog('make', 94)}".replace("\n", "\r\n").encode(), 0
+            )
+            one.engine.viewers["api"].change()
+        await press(one)
+        if way == "previous":
+            await press(one, "f12", "minus")
+        else:
+            await one.pilot.click(offset=(5, 1))
+        await burst(one, "1 quick fix\r2 more\r")
+        assert (typed(one, "api"), typed(one, "web"), one.engine.commands_of_type(AnswerDialog)) == ("", "", [])
+        assert "keys are ignored" in one.screen_text()
+        await press(one, "enter", "3")
+        assert typed(one, "api") == "3"
+        assert "keys are ignored" not in one.screen_text()
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+async def test_keys_for_an_ended_agent_are_no_commands_until_the_user_leaves(is_removed):
+    async with open_scene({"api": "o", "web": "o"}) as one:
+        await burst(one, f"\r{F12}j\r")
+        if is_removed:
+            one.engine.show(Scene({"web": "o"}).fleet)
+        else:
+            one.engine.put("api", "x")
+        await press(one, "f12", "minus")
+        await burst(one, "\r\raxynq\r")
+        assert (one.app.screen, typed(one, "web")) == (one.nav, "")
+        assert "keys are ignored" in one.screen_text()
+        await press(one, "f12", "minus", "z")
+        assert typed(one, "web") == "z"
+
+
+async def test_grid_types_in_place_resizes_only_that_tile_and_gives_the_room_back():
+    async with open_scene(THREE) as one:
+        await burst(one, "w\rq")
+        grid = one.app.screen
+        await one.until(lambda: size_of(one, "api") == grid.selected_tile.view.size)
+        await click_words(one, "web says")
+        await burst(one, f"w{F12}-x{BRACKET}{BRACKET}")
+        assert [typed(one, name) for name in THREE] == ["qx^]", "w", ""]
+        assert one.app.screen is grid
+        assert size_of(one, "zoo") == (80, 24)
+        await one.engine.viewers["web"].resize(100, 30, "another window")
+        await press(one, "f12", "escape")
+        await one.until(lambda: size_of(one, "api") == (60, 36))
+        assert size_of(one, "web") == (100, 30)
+
+
+async def test_zoom_from_the_grid_keeps_the_full_size_and_returns():
+    async with open_scene(THREE) as one:
+        await burst(one, f"w\ra{F12}Zb")
+        await one.app.workers.wait_for_complete()
+        assert (typed(one, "api"), size_of(one, "api")) == ("ab", (120, 36))
+        await press(one, "f12")
+        assert len(one.app.screen.shown) == 3
+
+
+async def test_shell_opens_beside_its_agent_and_two_keys_change_sides():
+    async with open_scene(Slow(THREE)) as one:
+        one.nav.terminal.enter_shell("row:zoo", TerminalLeaveDestination("row:api"))
+        await burst(one, f"a{F12}-b{F12}-c{BRACKET}{BRACKET}")
+        await one.until(lambda: [typed(one, name) for name in THREE] == ["b", "", "ac^]"])
+        assert one.app.screen.shown == ["row:api", "row:zoo"]
+        one.engine.put("zoo", "-")
+        await one.until(lambda: one.app.screen is one.nav)
+        assert one.lines.selected_key == "row:api"
+
+
+def wide_scene(text):
+    scene = Scene({"api": "o", "web": "o"})
+    scene.viewers["api"] = terminal(text, (120, 36))
+    return scene
+
+
+@pytest.mark.parametrize("keys", ["", "w"])
+async def test_wide_terminal_is_wrapped_and_says_what_is_out_of_sight(keys):
+    async with open_scene(wide_scene(f"{'word ' * 20}port 18771\n" * 30)) as one:
+        await press(one, *keys)
+        await one.until(lambda: "port 18771" in one.screen_text() and "more above" in one.screen_text())
+        assert size_of(one, "api") == (120, 36)
+
+
+async def test_paging_searching_and_copying_miss_nothing_in_wrapped_rows():
+    rows = [f"start{number} {'word ' * 18}end{number}" for number in range(100)]
+    async with open_scene(wide_scene("\n".join(rows))) as one:
+        view = one.nav.pane.view
+        await press(one, "v")
+        for key in ("pageup", "pagedown"):
+            seen = set(view.visible_text.split())
+            for _ in range(7):
+                await press(one, key)
+                seen.update(view.visible_text.split())
+            assert seen == set(" ".join(rows).split())
+        await view.search("end42")
+        assert rows[42] in view.unwrapped_text
+
+
+async def test_double_click_copies_a_word():
+    async with open_scene(wide_scene("see src/shop.py:12 now")) as one:
+        await press(one, "enter")
+        one.nav.pane.view._typing_since = 0
+        await one.pilot.click(one.nav.pane.view, offset=(8, 0), times=2)
+        await one.until(lambda: one.app.clipboard == "src/shop.py:12")
