@@ -40,19 +40,20 @@ def find_last_conversation(
     definition: AgentDefinition,
     environ: Mapping[str, str],
     folder: str,
-    span: tuple[float, float],
+    span: tuple[float, float] | None,
     screen: Sequence[str],
 ) -> str | None:
     """Return the id of an exited agent's last conversation, "" if that conversation is empty, or None if none is found.
 
-    `span` holds the times at which the agent started and ended, and `screen` is its final screen.
+    `span` holds the times at which the agent started and ended, and `screen` is its final screen. Without a span,
+    only an id on that screen counts.
     """
-    began = span[0] - _SLACK_SECS
-    ended = span[1] + _SLACK_SECS
+    ended = span[1] + _SLACK_SECS if span else float("inf")
     stored = list(_READERS[definition.key](definition, environ, os.path.realpath(folder)))
     printed_ids = re.findall(definition.farewell, "\n".join(screen))[-1:]
     candidates = [candidate for candidate in stored if candidate.id in printed_ids]
-    if not candidates:
+    if span and not candidates:
+        began = span[0] - _SLACK_SECS
         candidates = [
             candidate
             for candidate in stored

@@ -1,6 +1,6 @@
 """Starts (spawns) agent terminals, which the protocol calls rows or workspaces.
 
-A terminal is named after its repository, not its task (NAM-01). A project root has at most one terminal (NAM-15). An
+A terminal is named after its repository, not its task (NAM-01). A project root in use gets no other one (NAM-15). An
 address that is still in the registry is not reused (NAM-17). A process that may not act as a session cannot start
 terminals (SUB-12). If the registry is unreadable, the command fails before the daemon is asked to change anything.
 """
@@ -291,6 +291,8 @@ class SpawnPlan(NamedTuple):
     """The agent's working folder, if that is not the project's root."""
     replaces_ended: bool = False
     """Whether the project has a terminal whose agent has ended, which the daemon removes first."""
+    shares_folder: bool = False
+    """Whether it starts beside the folder's other agents, which only the dashboard asks for."""
 
 
 def resolve_folder_unless_project_root(project: Project, folder: str) -> str:
@@ -363,8 +365,9 @@ def _choose_address_and_label(
     project = owners.project
     host = rows.query_daemon_host_name(daemon)
     existing_rows = rows.list_terminals(daemon)
-    # A project has at most one terminal. A running one refuses the spawn, and one that has ended is replaced.
-    existing = next((row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)}), None)
+    # Any running terminal of the project refuses the spawn. If all have ended, the daemon replaces the first.
+    in_folder = (row for row in existing_rows if project.folder in {row.root, os.path.realpath(row.root)})
+    existing = min(in_folder, key=lambda row: (row.phase in rows.ENDED_PHASES, row.label), default=None)
     if existing and existing.phase not in rows.ENDED_PHASES:
         occupied = explain_occupied_folder(project.root, existing.label, existing.id, existing.handle)
         raise _SpawnRefused(f"sot-tui spawn: {occupied}")

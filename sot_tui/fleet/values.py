@@ -192,6 +192,8 @@ class RowSnapshot(NamedTuple):
     """As in `Session`, but read from the screen of an agent that is defined by a file."""
     was_prompted: bool = False
     """Such an agent was seen in a turn that mail did not begin, so no earlier ending counts."""
+    is_shared: bool = False
+    """As in `Row`."""
 
     @property
     def run_stamp(self) -> float:

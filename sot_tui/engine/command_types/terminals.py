@@ -108,10 +108,12 @@ class CreateRow(
     """The title that the task has in the user's list."""
     is_remembered: bool = True
     """Whether this start gives the project its default agent and arguments."""
+    shares_folder: bool = field(default=False, metadata=OMITTED_IF_EMPTY)
+    """Whether to start beside the agents that already work in the folder. A worktree is never shared."""
 
     def is_user_only(self) -> bool:
-        """Return True if the new agent is given a first task, because only the user may prompt an agent."""
-        return bool(self.task.strip())
+        """Only the user may give an agent its first task, or let it share a folder."""
+        return bool(self.task.strip()) or self.shares_folder
 
 
 @frozen
@@ -187,6 +189,8 @@ class FolderSuggestions(ResultWithErrorField):
     """The extra arguments that are remembered for that project, by agent."""
     prefers_worktree: bool = False
     """Whether that project's last agent got a new worktree."""
+    can_share: bool | None = None
+    """Whether several agents may work in that project's folder. None from an engine that is too old for that."""
 
 
 @frozen

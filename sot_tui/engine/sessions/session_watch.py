@@ -260,7 +260,8 @@ class SessionWatcher:
         agent = fleet.rows[session.row].agent
         core = self._core
         if session.agent in inferred_sessions.TABLES:
-            return False  # their conversation is found when the run ends, with better evidence
+            # Their conversation is found when the run ends. That evidence is better, unless the folder is shared.
+            return agent == session.agent and fleet.rows[session.row].is_shared
         if agent in catalog.BUILT_IN:
             return agent == session.agent
         if session.row in self._row_conversations:

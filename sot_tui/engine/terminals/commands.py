@@ -1,7 +1,7 @@
 """Handlers for the commands that start, end, resume and view terminals, and list folders.
 
-A folder has at most one agent terminal. To resume a past conversation in it, that terminal is switched to the
-conversation. All possible checks run before a running agent is stopped or a worktree is created.
+A folder has one agent terminal, unless the user shares it. A past conversation is resumed in a new terminal, or an
+existing one is switched to it. All possible checks run before a running agent is stopped or a worktree is created.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from sot_tui.engine.command_types import terminals as command_types
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.prompts.prompt_intake import send_first_task
-from sot_tui.engine.terminals import launch, new_row, start_checks
+from sot_tui.engine.terminals import launch, new_row, sharing, start_checks
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell, environment_origin
 from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
@@ -83,6 +83,12 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
         if completed.instead_of:
             return await switch_conversation(rows, completed)
         command = completed
+        own = await context.in_thread(_find_terminal_to_restart, home, environ, command, rows.list_rows())
+        if own:
+            row = await rows.restarts.restart_agent(own.id, command.caller_pid, command.size)
+            if isinstance(row, TerminalRequestRefused):
+                return build_refusal_result(row)
+            return StartRowResult(succeeded=True, message=f"agent '{row.label}' is running again", row=row.id)
     if not command.worktree:
         return await start_terminal(context.core, rows, command)
     worktree = await context.in_thread(new_row.create_worktree, home, environ, command)
@@ -243,7 +249,7 @@ def validate_and_fill_resume_request(
     project = identity.find_project(home, {}, request.root)
     entries = registry.read_registry(home)
     handle = ""
-    if not request.worktree and not isinstance(entries, registry.RegistryReadFailed):
+    if not (request.worktree or request.shares_folder) and not isinstance(entries, registry.RegistryReadFailed):
         ended = start_checks.find_ended_terminal_of_project(present, project.root)
         if ended:  # it is removed in memory only, to free its handle
             registry.remove_row_entries(entries, ended.id, ended.agent_name, engine_info.host)
@@ -261,6 +267,17 @@ def validate_and_fill_resume_request(
         )
     account = accounts.get(past.folder, "")
     return replace(request, root=root, agent_name=handle, account=account, arguments=request.arguments or extra)
+
+
+def _find_terminal_to_restart(
+    home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row]
+) -> Row | None:
+    """Return the terminal in which a conversation of a shared folder goes on, so that it gets its own inbox back."""
+    past = request.past
+    if past is None or past.fork or request.worktree:
+        return None
+    terminals = sharing.list_terminals_in(present, identity.find_project(home, {}, request.root).root)
+    return sharing.find_ended_terminal_of_conversation(home, environ, terminals, request.agent, past.id)
 
 
 async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:

@@ -349,7 +349,8 @@ def _prepare_checkout(row: Row, environ: Mapping[str, str], *, resumes: bool) ->
             project_env = copy.adapt_environment(environ)
             # A side shell leaves the set-up to its agent's terminal.
             return project_env, (() if row.beside else setup_command.build_command_prefix(row.root))
-        if row.agent != catalog.SHELL.key and not (resumes or row.past or row.run):  # a successor inherits the work
+        # A successor inherits the work, and an agent that shares the folder joins it.
+        if row.agent != catalog.SHELL.key and not (resumes or row.past or row.run or row.is_shared):
             earlier_changes.record_earlier_changes(row.root)
     return None, ()
 

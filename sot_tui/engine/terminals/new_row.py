@@ -24,7 +24,7 @@ from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
 from sot_tui.engine.command_types.terminals import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
-from sot_tui.engine.terminals import launch, start_checks
+from sot_tui.engine.terminals import launch, sharing, start_checks
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.fleet.roster import get_roster
@@ -33,7 +33,7 @@ from sot_tui.work import new_worktree, worktrees
 from sot_tui.work.branches import start_point
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values import Fleet
@@ -62,7 +62,7 @@ def convert_command_to_agent_request(
 
 
 def plan_new_terminal(
-    home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Iterable[Row] = ()
+    home: CommHome, environ: Mapping[str, str], request: CreateRow, present: Sequence[Row] = ()
 ) -> spawning.SpawnPlan | TerminalRequestRefused:
     """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
     folder = expand_home(request.root.strip(), environ)
@@ -75,10 +75,11 @@ def plan_new_terminal(
         return TerminalRequestRefused("task_named_label", f"{error}; say the task as the first task")
     label = request.label or project.repo
     host = names.get_configured_host_name(environ, home.procs)
-    if request.agent == "none" and not request.agent_name:  # a shell gets no address
-        return spawning.SpawnPlan(
-            project, host, label, "", spawning.resolve_folder_unless_project_root(project, folder)
-        )
+    subfolder = spawning.resolve_folder_unless_project_root(project, folder)
+    shares_folder = request.shares_folder and sharing.can_be_shared(project.folder)
+    # A shell gets no address. In a shared folder it does, or an agent started in it would take the first agent's.
+    if request.agent == "none" and not (request.agent_name or shares_folder):
+        return spawning.SpawnPlan(project, host, label, "", subfolder)
     entries = registry.read_registry(home)
     if isinstance(entries, registry.RegistryReadFailed):
         return TerminalRequestRefused("registry_unread", "FAILED: the registry could not be read; nothing was spawned")
@@ -86,17 +87,18 @@ def plan_new_terminal(
     if ended:
         # That row will be removed, so its address counts as free. This changes only our copy of the registry.
         registry.remove_row_entries(entries, ended.id, ended.agent_name, host)
-    ended_handles = spawning.addresses_of_ended_agents(home, environ, entries, project)
     owners = AddressOwnerLookup(home, environ, project)
-    handle = request.agent_name or owners.first_free_handle(
-        entries, names.get_case_preserved_host_name(environ, home.procs), ended_handles
-    )
+    raw_host = names.get_case_preserved_host_name(environ, home.procs)
+    if shares_folder:
+        label, free_handle = sharing.choose_label_and_address(home, owners, entries, present, raw_host)
+    else:
+        ended_handles = spawning.addresses_of_ended_agents(home, environ, entries, project)
+        free_handle = owners.first_free_handle(entries, raw_host, ended_handles)
+    handle = request.agent_name or free_handle
     error = spawning.explain_unavailable_handle(entries, owners, handle)
     if error:
         return TerminalRequestRefused("handle_in_use", f"{error}. If it is an orphan: remove it in the dashboard")
-    return spawning.SpawnPlan(
-        project, host, label, handle, spawning.resolve_folder_unless_project_root(project, folder)
-    )
+    return spawning.SpawnPlan(project, host, label, handle, subfolder, shares_folder=shares_folder)
 
 
 def create_worktree(
@@ -149,6 +151,7 @@ def build_terminal_spec(planned: spawning.SpawnPlan, request: CreateRow) -> NewT
             catalog.get_agent_definition(request.agent), request.arguments, request.mode
         ),
         replaces_ended=True,
+        shares_folder=planned.shares_folder,
     )
 
 
@@ -188,6 +191,7 @@ def suggest_project_and_unused_worktrees(
         return result
     project = identity.find_project(home, {}, folder)
     result = replace(result, project=project.root, in_git=os.path.lexists(f"{project.folder}/.git"))
+    result = replace(result, can_share=sharing.can_be_shared(project.folder))
     taken = _find_folders_with_running_agent(fleet)
     unused = [
         path

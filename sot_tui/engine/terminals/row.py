@@ -87,6 +87,8 @@ class Row:
     """The agent's working directory if that is below the root, such as a package in a monorepo."""
     beside: str = ""
     """For a side shell, the id of its agent's row, or the folder of a session that has no row."""
+    is_shared: bool = False
+    """Whether the user has let it share its folder. It stays set when the others have gone, as their files stay."""
     past: PastConversation | None = None
     """The conversation to resume at the next start. Not saved."""
     notes: tuple[str, ...] = ()
@@ -176,6 +178,8 @@ class NewTerminalSpec:
     program: str = ""
     replaces_ended: bool = False
     """Whether to remove an existing row in that folder if its agent has ended."""
+    shares_folder: bool = False
+    """Whether it may start although the folder is in use."""
 
 
 def build_unknown_terminal_refusal(key: str) -> TerminalRequestRefused:

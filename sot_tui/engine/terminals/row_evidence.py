@@ -172,6 +172,7 @@ class TerminalStateTracker:
             has_crashed=row.crashed,
             since=row.ended_at or None,
             folder=row.folder,
+            is_shared=row.is_shared,
             takes_task=abilities.takes_task(definition),
             is_woken=abilities.is_woken_by_typing(definition),
             loads_conversation=row.loads_conversation,

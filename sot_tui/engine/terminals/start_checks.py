@@ -16,9 +16,9 @@ from sot_tui.base import paths
 from sot_tui.caller import spawning
 from sot_tui.caller.rows import SIDE_SHELL_SUFFIX
 from sot_tui.comm import names
-from sot_tui.engine.terminals import launch, store
+from sot_tui.engine.terminals import launch, sharing, store
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment
-from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -52,7 +52,8 @@ def validate_new_terminal(
     ended = find_ended_terminal_of_project(existing, spec.root) if spec.replaces_ended else None
     existing = [row for row in existing if row is not ended]
     same = next((row for row in existing if row.slug == slug), None)
-    refused = _check_folder_not_in_use(spec.root, slug, existing)
+    # A terminal is replaced only once all in its folder have ended, so the others there are not in the way.
+    refused = None if ended or spec.shares_folder else _check_folder_not_in_use(spec.root, slug, existing)
     # The terminal that is being replaced still has its file, which must not count against its successor.
     if not refused and not (ended and ended.slug == slug):
         refused = _check_label_not_in_use(home, environ, engine_info, slug, same)
@@ -75,6 +76,7 @@ def validate_new_terminal(
         arguments=spec.arguments,
         program=spec.program,
         folder=spec.folder,
+        is_shared=spec.shares_folder,
         past=spec.past,
         phase=TerminalPhase.STARTING,
     )
@@ -86,9 +88,9 @@ def validate_new_terminal(
 
 
 def find_ended_terminal_of_project(existing: Iterable[Row], root: str) -> Row | None:
-    """Return the project's existing terminal if its agent has ended, so that a new terminal may replace it."""
-    ended = (row for row in existing if row.phase in FINAL_PHASES and not row.beside)
-    return next((row for row in ended if os.path.realpath(row.root) == os.path.realpath(root)), None)
+    """Return the terminal that a new one may replace: the project's first, if all of its agents have ended."""
+    terminals = sharing.list_terminals_in(existing, root)
+    return terminals[0] if terminals and not sharing.find_occupant(terminals, root) else None
 
 
 def _build_companion_shell_record(
@@ -130,7 +132,8 @@ def _resolve_address_conflict(
     step that never runs for two new agents at once.
     """
     tiers = [names.derive_handle(os.path.realpath(row.root), raw_host, tier) for tier in names.TIERS]
-    if row.agent_name in tiers and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
+    is_generated = row.is_shared or row.agent_name in tiers
+    if is_generated and any(row.agent_name in {other.agent_name, other.agent_handle} for other in others):
         return TerminalRequestRefused("handle_in_use", f"@{row.agent_name} {spawning.HANDLE_TAKEN_SUFFIX}")
     joins_as = "" if row.agent_name else catalog.get_agent_definition(row.agent).joins_as
     other_handles = (

@@ -14,7 +14,7 @@ from sot_tui.engine.client import (
     EventTopic,
     StartRowResult,
 )
-from sot_tui.engine.terminals import new_row
+from sot_tui.engine.terminals import new_row, sharing
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 
 if TYPE_CHECKING:
@@ -40,10 +40,11 @@ async def start_terminal(
         row = await rows.create_terminal(
             replace(new_row.build_terminal_spec(plan, command), program=program), planned_env
         )
-        if not tries or not isinstance(row, TerminalRequestRefused) or row.code != "handle_in_use":
+        lost_races = {"handle_in_use", "label_in_use"} if plan.shares_folder else {"handle_in_use"}
+        if not tries or not isinstance(row, TerminalRequestRefused) or row.code not in lost_races:
             break
     if isinstance(row, TerminalRequestRefused):
-        occupant = next((old for old in rows.list_rows() if old.root == plan.project.root and not old.beside), None)
+        occupant = await core.pool.run(sharing.find_occupant, rows.list_rows(), plan.project.root)
         if occupant and row.code in {"duplicate_root", "label_in_use"}:
             handle = rows.addresses.get_mail_address(occupant)
             row = replace(
@@ -51,10 +52,11 @@ async def start_terminal(
             )
         return build_refusal_result(row)
     log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))
+    await _mark_terminals_as_shared(core, rows, row.root)
     if command.is_remembered and not (command.past or planned_env):
-        # Going back to an existing worktree says nothing about where the next task should start.
+        # Going back to an existing worktree, or joining an agent, says nothing about where the next task should start.
         is_existing_worktree = bool(split_worktree_path(row.root)[0]) and not command.worktree
-        worktree = None if is_existing_worktree else bool(command.worktree)
+        worktree = None if is_existing_worktree or plan.shares_folder else bool(command.worktree)
         try:
             await core.pool.run(
                 start_defaults.save_start_defaults,
@@ -70,6 +72,17 @@ async def start_terminal(
     handle_text = f" of @{plan.handle}" if plan.handle else ""
     message = f"started agent '{row.label}'{handle_text} in {row.cwd}"
     return StartRowResult(succeeded=True, message=message, row=row.id, warnings=row.notes)
+
+
+async def _mark_terminals_as_shared(core: EngineCore, rows: RowManager, root: str) -> None:
+    """Mark a folder's terminals if there are several. One that has ended counts, because it can be restarted."""
+    terminals = await core.pool.run(sharing.list_terminals_in, rows.list_rows(), root)
+    if len(terminals) < 2:
+        return
+    for row in terminals:
+        refused = None if row.is_shared else await rows.change_launch_settings(row.id, is_shared=True)
+        if refused:
+            log_warnings(core, [refused.message])
 
 
 def build_refusal_result(refusal: TerminalRequestRefused) -> StartRowResult:

@@ -150,6 +150,7 @@ def parse_terminal_record(text: str, slug: str) -> Row:
         program=program,
         folder=_get_string(own, "folder"),
         beside=_get_string(own, "beside"),
+        is_shared=own.get("shared") is True,
     )
 
 
@@ -176,6 +177,8 @@ def format_terminal_record(row: Row, other_tables: str = "") -> str:
     lines += [f"{key} = [{', '.join(map(_format_toml_value, strings))}]" for key, strings in lists if strings]
     texts = (("folder", row.folder), ("beside", row.beside), ("program", row.program), ("title", row.title))
     lines += [f"{key} = {_format_toml_value(value)}" for key, value in texts if value]
+    if row.is_shared:
+        lines.append("shared = true")
     return "\n".join([*lines, ""]) + (f"\n{other_tables}" if other_tables else "")
 
 

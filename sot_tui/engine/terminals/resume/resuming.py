@@ -79,4 +79,6 @@ def _find_last_run_conversation_id(
         ended = min(
             ended, home.disk.stat(run_folder.recording_file_path(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS
         )
-    return unreported_conversations.find_last_conversation(definition, agent_env, row.cwd, (record.began, ended), lines)
+    # In a shared folder, the conversation that was written last may be the other agent's.
+    span = None if row.is_shared else (record.began, ended)
+    return unreported_conversations.find_last_conversation(definition, agent_env, row.cwd, span, lines)

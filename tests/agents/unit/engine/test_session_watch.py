@@ -102,6 +102,16 @@ async def test_conversation_is_not_stored_for_a_terminal_that_does_not_own_it(
     assert conversations.read_conversation_id(scene.home, folder, agent) == result
 
 
+async def test_inferred_conversation_is_stored_at_once_in_a_shared_folder(scene, scanner):
+    folder = paths.row_folder(scene.environ, "r")
+    conversations.store_conversation_id(scene.home, folder, "pi", "old")
+    watcher = watch(scene.make_core(make_fleet(make_row(agent="pi", is_shared=True), role=EngineRole.HOST)))
+    async with running(watcher.run):
+        scanner.sessions = [Session("pi", "own", pid=5, row="r")]
+        await watcher.rescan_and_wait()
+    assert conversations.read_conversation_id(scene.home, folder, "pi") == "own"
+
+
 async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, scanner):
     Path(paths.row_folder(scene.environ, "r"), "conversation.wrapper").mkdir(parents=True)
     core = scene.make_core(make_fleet(make_row(agent="wrapper")))

@@ -286,9 +286,9 @@ def stored(environ, agent, name, at, folder="/src/api", said="hello"):
     [("gemini", ID, "gemini --resume"), ("pi", ID, "pi --session"), ("opencode", "ses_1", "opencode -s")],
 )
 def test_unreported_conversation_of_an_ended_run_is_the_one_it_named_or_last_wrote(environ, agent, mine, farewell):
-    def last(screen=()):
+    def last(screen=(), span=(1000, 2000)):
         return unreported_conversations.find_last_conversation(
-            catalog.BUILT_IN[agent], environ, "/src/api", (1000, 2000), screen
+            catalog.BUILT_IN[agent], environ, "/src/api", span, screen
         )
 
     stored(environ, agent, "before", 900)
@@ -299,6 +299,7 @@ def test_unreported_conversation_of_an_ended_run_is_the_one_it_named_or_last_wro
     stored(environ, agent, "cleared", 1500)
     assert last() == "cleared"
     assert last([f"To resume: {farewell} {mine}"]) == mine
+    assert (last(span=None), last([f"{farewell} {mine}"], span=None)) == (None, mine)  # as in a shared folder
     if agent == "gemini":
         stored(environ, agent, "empty", 1600, said="<session_context>")
         assert last() == ""
