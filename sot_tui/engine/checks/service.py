@@ -20,6 +20,7 @@ from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.jobs import CheckJobs
 from sot_tui.engine.checks.lapses import LapseDetector
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
+from sot_tui.engine.checks.shared_folders import can_begin_checks, choose_checked_agents
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
@@ -226,9 +227,13 @@ class CheckService:
         await self._replace_lapsed_results()
         agents = self._list_agents()
         self._forget_what_is_gone(agents)
+        checked_agents = choose_checked_agents(agents, records, self._clock.now())
+        for checked in checked_agents.values():
+            self._take_over_records_of_folder(checked)
         for agent in agents:
             place = self._places.get(agent.work_folder)
-            if place and self._update_record(agent, place):
+            stands_for_folder = checked_agents.get(agent.work_folder, agent) is agent
+            if place and stands_for_folder and self._update_record(agent, place):
                 self._keep_check_current(agent)
         self._jobs.advance_search(agents)
         # Requests are deleted only now, so that every agent in a folder has had the chance to take one over.
@@ -240,6 +245,22 @@ class CheckService:
             if agent.id in records and records[agent.id].check.will_retry:
                 await self._tries.advance(agent)
         await self._save_and_publish()
+
+    def _take_over_records_of_folder(self, agent: AgentView) -> None:
+        """Leave a shared folder with one record, which is this agent's. What the user asked for carries over."""
+        records = self._store.records
+        place = self._places.get(agent.work_folder)
+        if place is None:
+            return
+        for other in list(records.values()):
+            if other.folder == agent.work_folder and other.agent != agent.id:
+                self._jobs.cancel(other.agent)
+                del records[other.agent]
+                own = self._get_record(agent, place)
+                records[agent.id] = own._replace(
+                    is_requested=own.is_requested or other.is_requested,
+                    finds_untested=own.finds_untested or other.finds_untested,
+                )
 
     def _add_step(self, record: CheckRecord) -> WorkCheck:
         if record.check.state is not CheckState.CHECKING:
@@ -298,7 +319,7 @@ class CheckService:
             if request.tries:
                 check = record.check._replace(max_tries=request.tries, attempt=1, has_tries_left=request.tries > 1)
                 record = record._replace(check=check, tried=())
-        is_active = agent.id in store.records or state not in {State.SHELL, State.STALE, State.ENDED}
+        is_active = agent.id in store.records or can_begin_checks(agent, self._clock.now())
         if record.is_requested or (place.checks_turns and is_active):
             store.records[agent.id] = record
             return True
