@@ -13,6 +13,11 @@ from tests.support.polling import until
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
+@pytest.fixture(autouse=True)
+def opened_in_project(night, monkeypatch):
+    monkeypatch.chdir(night.project)
+
+
 def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(night, open_dashboard):
     night.plan("late", "touch late", "at", at=time.time() + 9000)
     trusted = {"hasSeenAutoDefaultNudge": True, "projects": {str(night.project): {"hasTrustDialogAccepted": True}}}
@@ -23,7 +28,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     window.wait_for_text("Start an agent in shop")
     window.send("\x1b[200~- touch a\r  - echo [b]x[/b] $(id)\r- git push\x1b[201~")
     window.wait_for_text("from main · a plan first")
-    window.press(*["Tab"] * 8)
+    window.press(*["Tab"] * 9)
     window.wait_for_text("▌ now")
     window.type("after late")
     window.wait_for_text("after shop/late is merged")

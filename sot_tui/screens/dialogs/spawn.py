@@ -1,7 +1,7 @@
 """The "Start an agent" dialog: a task, and one line that says who works on it, where, when and in which mode.
 
 The task becomes the agent's first prompt. An error is shown in the form, and the field that caused it gets focus. The
-form's values are kept when the dialog closes. A git worktree is never created unless the form showed that one would be.
+form's values are kept as a draft until it starts. A git worktree is created only if the form showed that it would be.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
+from sot_tui.screens.dialogs.spawn_draft import StartFormDraft
 from sot_tui.screens.dialogs.spawn_fields import StartFormFields
-from sot_tui.screens.dialogs.spawn_form import WORKTREE, FormError, StartAgentForm
+from sot_tui.screens.dialogs.spawn_form import WORKTREE, FormError
 from sot_tui.screens.dialogs.spawn_start import AgentStarter
 from sot_tui.screens.dialogs.spawn_suggestions import get_known_env_vars_of_machine
 from sot_tui.screens.internals.widgets import paste_text
@@ -67,8 +68,8 @@ class StartAgentDialog(Dialog[str]):
     HIDES_UNAVAILABLE_KEYS = True
 
     def __init__(self, machine_state: MachineState, folder: str, size: tuple[int, int]) -> None:
-        form = machine_state.dashboard.form or StartAgentForm()
-        machine_state.dashboard.form = form
+        self._draft = StartFormDraft(machine_state.dashboard)
+        form = self._draft.form
         self._form = form
         # A draft for another machine reopens on that machine, if it is still connected.
         has_other_machine = form.is_draft and form.machine != machine_state.name
@@ -90,10 +91,9 @@ class StartAgentDialog(Dialog[str]):
     def compose(self) -> ComposeResult:
         with Vertical(id="spawn"):
             yield show.SanitizedTextWidget(self._form.format_title(""), id="spawn-title")
-            yield self._fields.compose_above_task()
             yield self._task_box
             yield show.SanitizedTextWidget(id="spawn-summary")
-            yield self._fields.compose_below_task()
+            yield self._fields.compose()
             yield show.SanitizedTextWidget(id="spawn-result")
             with Horizontal(id="spawn-buttons"):
                 yield Button(Content("Start"), id="spawn-start", variant="primary", compact=True)
@@ -108,16 +108,19 @@ class StartAgentDialog(Dialog[str]):
         self.set_focus(task)
         self._fields.attach()
 
+    def on_unmount(self) -> None:
+        self._draft.close()
+
     # -- fields --------------------------------------------------------------------------------------------------------
 
     @on(Key)
-    def _open_fields_above(self, event: Key) -> None:
+    def _open_fields_at_folder(self, event: Key) -> None:
         if event.key == "shift+tab" and self.focused is self._task_box:
             event.stop()
-            self._fields.focus("folder")
+            self._fields.visit_folder()
 
     @on(Click, "#spawn-summary")
-    def _open_fields_below(self) -> None:
+    def _open_fields(self) -> None:
         self._fields.focus("agent")
 
     def get_key_hint_label(self, action: UserAction) -> str:
@@ -182,11 +185,12 @@ class StartAgentDialog(Dialog[str]):
     # -- drawing -------------------------------------------------------------------------------------------------------
 
     def _redraw(self, error: str | None = None) -> None:
-        """Update everything but the fields. `error`, if given, replaces the error that is shown."""
+        """Update the draft, and all that is shown besides the fields. `error`, if given, replaces the error."""
         if error is not None:
             self._error = error
         if not self.is_attached:
             return
+        self._draft.record()
         self._suggestions.refresh_suggestion_lists()
         self.set_widget_text("spawn-title", self._form.format_title(self._suggestions.project))
         self.set_widget_line("spawn-summary", self._fields.summarize())
@@ -202,9 +206,7 @@ class StartAgentDialog(Dialog[str]):
         if outage:
             note = outage.format_headline_and_reason(self.dashboard.now())
         elif not starts_in_parent_repo:
-            occupant = self._suggestions.find_agent_working_in_folder()
-            if occupant:
-                note = f"This folder is in use by {occupant}"
+            note = self._suggestions.describe_use_of_folder() or note
         # Only the first of these that has a text is shown.
         notes = (
             ("Starting …" if self._fields.is_starting else "", "$faint"),
@@ -237,6 +239,7 @@ class StartAgentDialog(Dialog[str]):
         if self._fields.is_starting:
             return
         self._fields.read_condition()
+        self._suggestions.accept_highlighted_project()
         if not self._suggestions.is_folder_list_up_to_date and self._form.folder.strip():
             self._load_project_defaults_and_start_agent(self._form.shown_location)
         else:
@@ -267,6 +270,8 @@ class StartAgentDialog(Dialog[str]):
         if where == WORKTREE:
             branch = "-".join(self._form.branch.split()).removeprefix(WORKTREE_BRANCH_PREFIX)
             request = replace(request, worktree=branch or texts["branch"].placeholder, base=texts["base"].value.strip())
+        else:
+            request = replace(request, shares_folder=self._suggestions.shares_folder)
         self._fields.is_starting = True
         self._redraw("")
         # The app owns the worker, so that the new agent still gets its name if this dialog is closed.

@@ -43,10 +43,11 @@ _HINTS = {
     "tries": "At passing the check; a plan gives two",
 }
 """The text fields, with what each shows while it is empty."""
-_ABOVE = ("machine", "folder")
+_WHO_AND_WHERE = ("agent", "command", "machine", "folder", "where", "branch", "base")
+"""The machine is before the folder, because it decides which folders there are."""
 _OF_PLANS = ("mode", "when", "tries", "review")
-_BELOW = ("agent", "account", "command", "arguments", "where", "branch", "base", "name", *_OF_PLANS)
-_TAB_ORDER = (*_ABOVE, "task", *_BELOW, "start")
+_FIELDS = (*_WHO_AND_WHERE, "account", "arguments", "name", *_OF_PLANS)
+_TAB_ORDER = ("task", *_FIELDS, "start")
 _NAME_BY_WIDGET_ID = {f"spawn-{name}": name for name in _TAB_ORDER}
 _LOCATIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 _REVIEWS = (RadioOption("", "no review"), RadioOption("yes", "by another agent, once the check passes"))
@@ -69,6 +70,7 @@ class StartFormFields:
             {} if state.dashboard.only_machine else dict(state.dashboard.machines)
         )
         self.is_starting = False
+        self._returns_to_task = False
         self.suggestions = StartFormSuggestions(
             dialog,
             form,
@@ -98,15 +100,12 @@ class StartFormFields:
         self._when = WhenField(form.when, lambda: dialog.machine_state.fleet, self._leave)
         self._rows: dict[str, Horizontal] = {}
 
-    def compose_above_task(self) -> Widget:
-        return Vertical(*self._build_rows(_ABOVE), classes="spawn-fields")
+    def compose(self) -> Widget:
+        return Vertical(*self._build_rows(), id="spawn-fields")
 
-    def compose_below_task(self) -> Widget:
-        return Vertical(*self._build_rows(_BELOW), classes="spawn-fields", id="spawn-below")
-
-    def _build_rows(self, names: tuple[str, ...]) -> Iterator[Horizontal]:
+    def _build_rows(self) -> Iterator[Horizontal]:
         widgets: dict[str, Widget] = {**self.texts, **self._groups, "when": self._when}
-        for name in names:
+        for name in _FIELDS:
             row = [widgets[name]]
             if name == "branch":
                 row.insert(0, show.SanitizedTextWidget(Content(WORKTREE_BRANCH_PREFIX), id="spawn-prefix"))
@@ -135,11 +134,20 @@ class StartFormFields:
             self._dialog.add_class("-open")
         self._dialog.set_focus(self._dialog.query_one(f"#spawn-{name}"))
 
+    def visit_folder(self) -> None:
+        """Jump from the task to the folder. Leaving that field then leads back to the task."""
+        self.focus("folder")
+        self._returns_to_task = True
+
     def focus_next(self) -> None:
         """Focus the next field that applies, including one that has only just been revealed."""
         order = [name for name in _TAB_ORDER if name not in self._rows or self._rows[name].display]
         current = self.get_field_name(self._dialog.focused)
-        if current in order[:-1]:
+        if current in {"task", "agent"}:
+            self._returns_to_task = False
+        if current == "folder" and self._returns_to_task:
+            self.focus("task")
+        elif current in order[:-1]:
             self.focus(order[order.index(current) + 1])
         else:
             self._dialog.focus_next()
@@ -300,6 +308,8 @@ class StartFormFields:
         who = form.command if form.agent == "command" else dict(self._groups["agent"].options).get(form.agent, "")
         if not self._is_location_known:
             place = ""
+        elif self.suggestions.shares_folder:
+            place = "sharing this folder"
         elif form.shown_location != WORKTREE:
             place = "in this folder"
         else:

@@ -29,6 +29,7 @@ HERE = "here"
 WORKTREE = "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
+TOO_OLD_TO_SHARE = "The running daemon is too old to share a folder; update and restart it"
 
 REMOTE_HOME = "~/"
 """The folder that the form proposes on another machine if no agent there is selected."""
@@ -91,6 +92,8 @@ class StartAgentForm:
     """Whether a proposed worktree stays selected, although the folder that it was proposed for has been changed."""
     is_folder_from_draft: bool = dataclass_field(default=False, compare=False)
     """Whether the form was reopened with its earlier folder, in place of the one that it would have proposed."""
+    draft_text: str = dataclass_field(default="", compare=False)
+    """These values as this window last gave them to the store of drafts."""
 
     @property
     def is_chosen_program_an_agent(self) -> bool:
@@ -99,11 +102,23 @@ class StartAgentForm:
 
     @property
     def is_draft(self) -> bool:
-        return self.folder != self.prefilled or bool(self.task or self.name or self.command or self.branch)
+        texts = (self.task, self.name, self.command, self.branch, self.base, self.account, self.when, self.tries)
+        return self.folder != self.prefilled or any(texts) or any(self.typed_arguments.values())
 
     @property
     def is_list(self) -> bool:
         return is_clearly_list(self.task[:20_000]) or bool(parse_list_path(self.task[:1000]))
+
+    @property
+    def waits(self) -> bool:
+        """Whether the task is planned for later. While it is being typed, any beginning of "now" counts as now."""
+        return not "now".startswith(self.when.strip().lower()) or self.is_list
+
+    @property
+    def agrees_to_share(self) -> bool:
+        """Whether the user has chosen the folder itself. A planned task needs one of its own all the same."""
+        is_planned = self.is_chosen_program_an_agent and (self.waits or bool(self.tries.strip()) or self.review)
+        return self.where == HERE and not is_planned
 
     def preselect_last_used_agent(self, folders: FolderSuggestions) -> None:
         """Preselect the project's last used agent, if it is still installed and the user has not chosen one."""
@@ -119,6 +134,8 @@ class StartAgentForm:
         if not self.is_draft or not self.folder:
             self.folder = self.prefilled = self._choose_default_folder(folder)
             self.visited_location = self.keeps_worktree = False
+            if self.where == HERE:  # it must not share another folder unasked
+                self.where = ""
         self.is_folder_from_draft = self.folder.rstrip("/") != self._choose_default_folder(folder).rstrip("/")
 
     def change_folder(self, folder: str) -> None:
@@ -130,6 +147,8 @@ class StartAgentForm:
         has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
         if has_accepted and self.shown_location == WORKTREE:
             self.keeps_worktree = True
+        if self.where == HERE and folder.rstrip("/") != self.folder.rstrip("/"):
+            self.where = ""  # that choice was about the other folder
         self.folder = folder
         self.is_folder_from_draft = False
 
@@ -142,9 +161,7 @@ class StartAgentForm:
         project's last agent got one, the task waits, or `keeps_worktree` is set, but never for a folder outside git.
         `is_in_git` is None if that is not known yet.
         """
-        # The field is read while it is being typed, so any beginning of "now" counts as now.
-        waits = not "now".startswith(self.when.strip().lower()) or self.is_list
-        suits_agent = (was_last_choice or waits) and self.is_chosen_program_an_agent
+        suits_agent = (was_last_choice or self.waits) and self.is_chosen_program_an_agent
         wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or suits_agent)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
@@ -234,7 +251,7 @@ class StartAgentForm:
 
 
 def explain_start_failure(
-    result: StartRowResult, request: CreateRow, occupant: str, *, in_git: bool, machine: str = ""
+    result: StartRowResult, request: CreateRow, occupant: str, folders: FolderSuggestions, machine: str = ""
 ) -> FormError:
     """Turn the engine's error into a form error. Unknown error codes keep the engine's message."""
     program = "command" if request.command else "agent"
@@ -270,9 +287,18 @@ def explain_start_failure(
             f"{message}. The worktree was created; {key_label_for('start', KeyContext.NEW_AGENT)} tries again there",
         )
     if result.code in FOLDER_IN_USE_CODES and occupant:
-        field, other = ("where", "a new worktree") if in_git else ("folder", "another folder")
-        review, hand_over, end = map(key_label_for, ("review", "account", "end"))
-        message = (
-            f"In use by {occupant}. Start in {other}, or in the list: {review} review, {hand_over} hand over, {end} end"
-        )
+        return _explain_folder_in_use(occupant, folders)
     return FormError(field, message)
+
+
+def _explain_folder_in_use(occupant: str, folders: FolderSuggestions) -> FormError:
+    field, other = ("where", "a new worktree") if folders.in_git else ("folder", "another folder")
+    advice = f"In use by {occupant}. Start in {other}"
+    if folders.can_share is None:
+        return FormError(field, f"{advice}. {TOO_OLD_TO_SHARE}")
+    if folders.can_share and folders.in_git:
+        return FormError(field, f'{advice}, or choose "this folder" to share it')
+    if folders.can_share:
+        return FormError(field, f"{advice}, or press {key_label_for('start', KeyContext.NEW_AGENT)} again to share it")
+    review, hand_over, end = map(key_label_for, ("review", "account", "end"))
+    return FormError(field, f"{advice}, or in the list: {review} review, {hand_over} hand over, {end} end")

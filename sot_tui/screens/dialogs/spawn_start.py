@@ -14,7 +14,14 @@ from sot_tui.fleet.planned.task_list import ListedTask, begins_with_command, quo
 from sot_tui.fleet.planned.values import PROMPT_CHARS, parse_tries
 from sot_tui.screens.dialogs.confirm import ChoiceDialog
 from sot_tui.screens.dialogs.project import ask_if_due
-from sot_tui.screens.dialogs.spawn_form import FOLDER_IN_USE_CODES, FormError, StartAgentForm, explain_start_failure
+from sot_tui.screens.dialogs.spawn_draft import reset_form
+from sot_tui.screens.dialogs.spawn_form import (
+    FOLDER_IN_USE_CODES,
+    HERE,
+    FormError,
+    StartAgentForm,
+    explain_start_failure,
+)
 from sot_tui.screens.planned.from_form import plan_from_form
 from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.recall import remember_prompt
@@ -42,6 +49,7 @@ class AgentStarter:
         """Return the result with which the form closes, an error to show in it, or None if the user went back to it."""
         planned = await self._plan(request) if self._form.is_chosen_program_an_agent else Unplanned.ONE_TASK
         if isinstance(planned, str):
+            reset_form(self._machine.dashboard, self._form.agent)
             await remember_prompt(request.task)
         if planned is not Unplanned.ONE_TASK:
             return planned if isinstance(planned, str | FormError) else None
@@ -127,18 +135,21 @@ class AgentStarter:
             suggestions.folders = await machine.client.run_command(ListFolders(request.root))
             suggestions.listed_path = typed
         occupant = suggestions.find_agent_working_in_folder()
+        # Outside git, "this folder" is selected already, so the user agrees to share it by starting again.
+        if result.code in FOLDER_IN_USE_CODES and occupant and not suggestions.folders.in_git:
+            form.where = HERE
         if result.worktree:  # a retry reuses this worktree instead of creating another
             form.folder = result.worktree
             form.where = ""
             form.branch = ""
             form.keeps_worktree = False
-        return explain_start_failure(result, request, occupant, in_git=suggestions.folders.in_git, machine=machine.name)
+        return explain_start_failure(result, request, occupant, suggestions.folders, machine.name)
 
     async def _announce_start(self, result: StartRowResult, folder: str) -> str:
         """Name the new agent, wait until it is listed, and return its id."""
         machine = self._machine
         key = make_terminal_agent_id(result.row)
-        machine.dashboard.form = StartAgentForm(agent=self._form.agent)  # default to the same agent next time
+        reset_form(machine.dashboard, self._form.agent)
         name = self._form.name.strip()
         if name:
             machine.update_agent_marks(key, name=name)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from textual.containers import Horizontal
 
-from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
+from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX, split_worktree_path
 from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders, ListShellWarnings
@@ -110,12 +110,24 @@ class StartFormSuggestions:
         return self.folders.project if self.is_folder_list_up_to_date else ""
 
     def find_agent_working_in_folder(self) -> str:
-        """Return the name of the agent that uses the form's folder; empty if there is none, or it is not known yet."""
+        """Name the agents that use the form's folder; empty if there is none, or it is not known yet."""
         if not self.project:
             return ""
-        return _find_name_of_agent_using_folder(
+        return _name_agents_using_folder(
             self._dialog.machine_state, self.project, counts_outside_agents=self._form.is_chosen_program_an_agent
         )
+
+    @property
+    def shares_folder(self) -> bool:
+        """Whether the new agent would start beside another one, because the user chose that."""
+        return self._form.agrees_to_share and bool(self.folders.can_share and self.find_agent_working_in_folder())
+
+    def describe_use_of_folder(self) -> str:
+        """Say who already works in the form's folder and what follows from that; empty if nobody does."""
+        occupant = self.find_agent_working_in_folder()
+        if self.shares_folder:
+            return f"Shared with {occupant}: they work on the same files"
+        return f"This folder is in use by {occupant}" if occupant else ""
 
     def suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
         return self._form.suggest_branch_name(
@@ -209,10 +221,19 @@ class StartFormSuggestions:
         typed = self._get_text_field("folder").value.strip()
         matches = self.folders.names
         if typed == self._form.prefilled == REMOTE_HOME:
-            matches = tuple(dict.fromkeys((*self.folders.recent, *matches)))
+            matches = tuple(dict.fromkeys((*self._list_projects(), *matches)))
         elif typed in {"", self._form.prefilled}:
-            matches = tuple(dict.fromkeys(filter(None, (typed, *self.folders.recent))))
+            matches = tuple(dict.fromkeys(filter(None, (typed, *self._list_projects()))))
+        elif "/" not in typed:
+            named = (path for path in self._list_projects() if os.path.basename(path).lower().startswith(typed.lower()))
+            matches = tuple(dict.fromkeys((*matches, *named)))
         return () if matches == (typed.rstrip("/"),) else matches
+
+    def _list_projects(self) -> list[str]:
+        """List the recent folders that are free, and then the projects that have a terminal."""
+        rows = self._dialog.machine_state.fleet.rows.values()
+        in_use = (split_worktree_path(row.root)[1] or row.root for row in rows if not row.beside)
+        return [*self.folders.recent, *filter(str.isprintable, in_use)]
 
     def _suggest_accounts(self) -> list[str]:
         """Return the account names that start with the typed text."""
@@ -271,6 +292,13 @@ class StartFormSuggestions:
         if keeps or not self.active_autocomplete.accept_selected_suggestion():
             self._focus_next_field()
 
+    def accept_highlighted_project(self) -> None:
+        """Take the project that the user has moved to in the list below the proposed folder."""
+        field = self._get_text_field("folder")
+        is_proposed = field.value == self._form.prefilled != REMOTE_HOME
+        if field.has_focus and is_proposed and not self._is_prefilled_folder_selected():
+            self._autocompletes["folder"].accept_selected_suggestion()
+
     def _is_prefilled_folder_selected(self) -> bool:
         """Return whether the folder field has focus, still holds its default, and no other suggestion is selected."""
         field = self._get_text_field("folder")
@@ -314,11 +342,12 @@ def get_known_env_vars_of_machine(machine: MachineState) -> Mapping[str, str]:
     return RemoteEnvironmentVariables({"HOME": home} if home else {})
 
 
-def _find_name_of_agent_using_folder(machine: MachineState, project: str, *, counts_outside_agents: bool) -> str:
-    """Return the name of the agent that is already working in a project's folder, or "".
+def _name_agents_using_folder(machine: MachineState, project: str, *, counts_outside_agents: bool) -> str:
+    """Return the names of the agents that are already working in a project's folder, or "".
 
     Agents that run outside sot-tui's terminals are ignored unless `counts_outside_agents` is true.
     """
+    occupants = []
     for line in machine.agents_on_this_machine.entries.values():
         row = line.agent.row
         if row:
@@ -327,5 +356,5 @@ def _find_name_of_agent_using_folder(machine: MachineState, project: str, *, cou
             counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone
             root = line.agent.root if counts and line.agent.is_local else ""
         if root == project:
-            return line.name
-    return ""
+            occupants.append(line.name)
+    return ", ".join(sorted(occupants))

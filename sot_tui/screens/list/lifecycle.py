@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
+from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sot_tui.base.paths import split_worktree_path
+from sot_tui.base.paths import home_folder, split_worktree_path
 from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.values import State
@@ -27,11 +28,28 @@ if TYPE_CHECKING:
 async def start_agent(
     screen: BaseScreen[None], selection: AgentSelection, size: tuple[int, int], machine: MachineState | None = None
 ) -> None:
-    """Open the "Start an agent" form, preset to the selected agent's project. Then select the new agent."""
-    dialog = StartAgentDialog(*choose_start_folder(screen.machine_state.dashboard, selection, machine), size)
+    """Open the "Start an agent" form, and then select the new agent.
+
+    It proposes the folder in which the dashboard was opened, until the user selects an agent.
+    """
+    dashboard = screen.machine_state.dashboard
+    default_machine = machine or dashboard.get_machine(None)
+    is_picked = selection.picked_key == selection.selected_entry_key
+    if is_picked or default_machine.name or not _is_opened_in_project():
+        dialog = StartAgentDialog(*choose_start_folder(dashboard, selection, machine), size)
+    else:
+        dialog = StartAgentDialog(default_machine, "", size)
     started = await screen.push_screen_and_await_result(dialog)
     if started:
         selection.select_entry(dialog.machine_state.prefix_key_with_machine(started))
+
+
+def _is_opened_in_project() -> bool:
+    """Return False for the home folder and those above it, where a new window opens without the user's choice."""
+    try:
+        return not Path(home_folder(os.environ)).resolve().is_relative_to(Path.cwd())
+    except OSError:  # the working directory was deleted
+        return False
 
 
 async def open_shell(

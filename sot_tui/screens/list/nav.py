@@ -243,6 +243,7 @@ class AgentListScreen(BaseScreen[None]):
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
         self._seen.mark_seen(self.machine_state.find_agent_list_entry(event.key))
+        self.selection.picked_key = event.key
 
     @on(LineList.Clicked, "#rail LineList")
     def _switch_to_clicked_agent(self, event: LineList.Clicked) -> None:

@@ -86,6 +86,8 @@ class AgentSelection:
         """The id of the selected agent. It follows the cursor once the pane has been updated."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
+        self.picked_key: str | None = None
+        """The entry that the user last moved to, clicked or typed to. Unlike `by_user`, it outlasts a new question."""
         self._shows_empty_inbox = False
         """Whether the user has gone to their own entry by name, in the palette."""
         self._last_step = NextAgentChoice()
@@ -252,6 +254,7 @@ class AgentSelection:
         if line is not None and line.identity != self.identity:
             if self.selected_entry_key != self._followed_key:
                 self.by_user = True
+                self.picked_key = line.identity
                 self.stop_auto_selecting_top_entry()
             if self.lines.has_postponed_reordering:
                 self.show_entries_matching_filter()
@@ -269,6 +272,7 @@ class AgentSelection:
                 self.filter.clear()
                 self.show_entries_matching_filter()
             self.lines.select_key(line.identity)
+            self.picked_key = line.identity
             self.handle_list_cursor_move()
 
     def move_cursor_quietly(self, key: str) -> str:
@@ -302,6 +306,7 @@ class AgentSelection:
         line = self._machine_state.find_agent_list_entry(self.find_next_waiting_agent(shown_only=True))
         if line and self._has_open_question(line):
             self.select_entry(line.identity)
+            self.picked_key = None
         self.by_user = False
 
     def _choose_next_waiting_agent(self, *, shown_only: bool, after_this: bool) -> NextAgentChoice:

@@ -91,6 +91,7 @@ class TerminalFocusController:
         cockpit.full_screen = full_screen or cockpit.full_screen
         self.origin = origin or self.origin
         self.agent = self._selection.identity
+        self._selection.picked_key = self.agent
         if not cockpit.is_typing:
             cockpit.rail.forget_places()
         if types and self._selection.can_type_into_terminal():

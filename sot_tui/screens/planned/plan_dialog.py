@@ -479,7 +479,6 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             self._error = f"Not planned: {plan.message}"
             self._redraw()
             return
-        machine_state.dashboard.form = None
         first_id = plan.tasks[0].id
         # The agent list can select the task only once it has arrived there.
         await machine_state.poll_briefly_until_true(lambda: first_id in machine_state.fleet.planned_tasks)

@@ -44,8 +44,16 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
+TO_ARGUMENTS = ("tab", "enter", "enter", "enter")
+"""From the task, past the agent, the folder and the choice of a worktree."""
 ROOMY = (120, 40)
 SHELL = "/bin/sh -c 'echo up; read x'"
+
+
+@pytest.fixture(autouse=True)
+def opened_outside_projects(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Have the form propose the project of the selected agent, even if the user has not selected it."""
+    monkeypatch.chdir(os.environ["HOME"])
 
 
 @pytest.fixture(autouse=True)
@@ -161,7 +169,8 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
         await opened.pilot.press("n")
         await opened.until(lambda: opened.widget_text("#spawn-result") == "This folder is in use by Api")
         assert "● a new worktree" in opened.widget_text("#spawn-where")
-        await refused("Start in a new worktree", "where", "tab", "enter", *"nope", "enter", "left")
+        await opened.pilot.press("tab", "enter", *"nope", "enter", "enter", "left")
+        await opened.until(lambda: "Shared with Api" in opened.widget_text("#spawn-result"))
         await refused("another Branch: there is a branch wt/command-2", "branch", "right", "enter", *"command-2")
         await refused("a branch name has up to", "branch", "ctrl+u", *"../x")
         await refused("there is no branch v9 to start from", "base", "ctrl+u", *"x", "enter", *"v9")
@@ -221,7 +230,7 @@ async def test_form_opens_with_the_selected_project_above_the_recent_folders():
     ("keys", "folder", "makes_worktree"),
     [
         ("t shift+tab", "/src/free", True),
-        ("tab tab tab shift+tab shift+tab shift+tab shift+tab", "/src/free", True),
+        ("tab tab tab shift+tab", "/src/free", True),
         ("shift+tab", "/src/free", False),
         ("t shift+tab", "/plain", False),
     ],
@@ -303,7 +312,7 @@ async def test_task_starts_the_same_agent_and_arguments_in_a_folder_whose_agent_
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await opened.until(lambda: opened.engine.rows)
         opened.app.dashboard.form = StartAgentForm(str(folder), "pi")
-        await opened.pilot.press("n", "tab", "tab", *"--model 'a b' hello", "ctrl+s")
+        await opened.pilot.press("n", *TO_ARGUMENTS, *"--model 'a b' hello", "ctrl+s")
         first = await until_started(opened)
         await opened.until(lambda: describe_how_program_ended(opened.fleet.rows[first]), "it has ended")
         opened.app.dashboard.form = None  # as in a new window
@@ -324,7 +333,7 @@ async def test_typed_arguments_are_not_replaced_by_those_of_another_project() ->
     client.answers[CreateRow] = StartRowResult(succeeded=False, message="no")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("n", "tab", "right", "ctrl+s", "left", "tab", "ctrl+u", "ctrl+s")
+        await pilot.press("n", "tab", "right", "ctrl+s", "left", *TO_ARGUMENTS[1:], "ctrl+u", "ctrl+s")
         app.screen.query_one("#spawn-folder", Input).value = "/other"
         await pilot.press("ctrl+s")
         asked = [(one.agent, one.arguments) for one in client.commands_of_type(CreateRow)]
@@ -463,7 +472,7 @@ async def test_one_of_several_accounts_is_chosen_the_same_way_as_a_folder(comm_h
         account = form(opened).query_one("#spawn-account", Input)
         known = form(opened).query_one("#spawn-accounts", LineList)
         await opened.until(lambda: form(opened).query_one("#spawn-account-line").display, "the accounts are known")
-        await opened.pilot.press("shift+tab", *f"{folder}", "enter", "tab", "enter")
+        await opened.pilot.press("shift+tab", *f"{folder}", "enter", *TO_ARGUMENTS)
         await opened.until(lambda: form(opened).focused is account, "the account")
         await opened.until(lambda: list(known.line_keys) == ["default", "wife", "work"], "all of them")
         await opened.pilot.press("w")
@@ -485,7 +494,7 @@ async def test_form_asks_for_no_account_if_there_is_only_one() -> None:
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
         assert not app.screen.query_one("#spawn-account-line").display
-        await pilot.press("tab", "enter")
+        await pilot.press(*TO_ARGUMENTS)
         assert app.focused is app.screen.query_one("#spawn-arguments")
 
 

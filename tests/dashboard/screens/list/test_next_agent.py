@@ -77,11 +77,13 @@ async def proposed_folder(opened):
     return folder
 
 
-async def test_start_form_proposes_the_selected_project_after_the_selection_moved_by_itself():
+async def test_start_form_ignores_a_selection_that_moved_by_itself(tmp_path, monkeypatch):
+    (tmp_path / "shop").mkdir()
+    monkeypatch.chdir(tmp_path / "shop")
     async with open_scene(NEEDS) as opened:
-        assert await proposed_folder(opened) == "/src/ask1"
+        assert await proposed_folder(opened) == str(tmp_path / "shop")
         await answer_second_question(opened)
-        assert await proposed_folder(opened) == "/src/ask1"
+        assert await proposed_folder(opened) == str(tmp_path / "shop")
 
 
 async def test_start_form_proposes_the_working_folder_if_no_agent_is_selected(tmp_path, monkeypatch):
@@ -103,12 +105,13 @@ async def test_start_form_proposes_the_main_checkout_of_a_worktree_if_there_is_o
     root = f"/src/{name}"
     scene.show(scene.fleet._replace(git={root: GitStatus(top=root, common=git_folder)} if git_folder else {}))
     async with open_scene(scene) as opened:
+        await press(opened, "enter", "f12")
         assert await proposed_folder(opened) == proposed
 
 
 async def test_start_form_title_says_that_a_draft_supplied_another_folder():
     async with open_scene({"blog": "o", "shop": "o"}, (50, 20)) as opened:
-        await press(opened, "n", "t", "escape", "n")
+        await press(opened, "j", "k", "n", "t", "escape", "n")
         assert opened.widget_text("#spawn-title") == "Start an agent in blog"
         await press(opened, "escape", "j", "n")
         assert "Start an agent in blog (from your draft)" in opened.screen_text()

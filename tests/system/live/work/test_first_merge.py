@@ -83,7 +83,7 @@ def test_first_merge(user, machine, kind):
     screen.press("n")
     sees("in this folder")
     user.write("Please raise the tax to 21 percent")
-    screen.press("Tab", "Tab", "Tab", "Right")  # past the agent and its arguments, to a new worktree
+    screen.press("Tab", "Tab", "Tab", "Right")  # past the agent and the folder, to a new worktree
     sees("wt/raise-tax-21")
     screen.press("C-s")
     sees("Yes, accept (y)")
