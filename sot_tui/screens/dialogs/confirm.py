@@ -50,12 +50,13 @@ class ConfirmDialog(YesNoDialog[int]):
         question: str,
         lines: tuple[tuple[str, str], ...],
         verb: str,
-        other_verb: str = "",
-        *,
+        *other_verbs: str,
         focus_confirm: bool = False,
         offers_discard: bool = False,
     ) -> None:
-        """`verb` labels the main button and `other_verb` an optional second one.
+        """`verb` labels the main button and `other_verbs` up to two more.
+
+        A third verb takes the place, the action and the result of Discard.
 
         Set `focus_confirm` for a harmless action: the main button then has focus, so Enter confirms.
         """
@@ -63,7 +64,8 @@ class ConfirmDialog(YesNoDialog[int]):
         self._question = question
         self._lines = lines
         self._verb = verb
-        self._other_verb = other_verb
+        self._other_verb = other_verbs[0] if other_verbs else ""
+        self._third_verb = other_verbs[1] if len(other_verbs) > 1 else ""
         self._focus_confirm = focus_confirm
         self._offers_discard = offers_discard
 
@@ -75,12 +77,15 @@ class ConfirmDialog(YesNoDialog[int]):
             with Horizontal(
                 id="confirm-buttons", classes="three" if self._other_verb or self._offers_discard else ""
             ) as buttons:
-                buttons.set_class(bool(self._other_verb) and self._offers_discard, "four", update=False)
+                has_last_button = self._offers_discard or bool(self._third_verb)
+                buttons.set_class(bool(self._other_verb) and has_last_button, "four", update=False)
                 yield ConfirmationButton("Cancel", "back", id="confirm-no")
                 yield self._make_button(self._verb, "confirm", "confirm-yes", 1)
                 if self._other_verb:
                     yield self._make_button(self._other_verb, "confirm_alternative", "confirm-other", 2)
-                if self._offers_discard:
+                if self._third_verb:
+                    yield self._make_button(self._third_verb, "discard", "confirm-third", 3)
+                elif self._offers_discard:
                     yield ConfirmationButton("Discard", "discard", id="confirm-discard", variant="error")
             yield KeyHintLine(KeyContext.CONFIRM)
 
@@ -128,7 +133,7 @@ class ConfirmDialog(YesNoDialog[int]):
     def _dismiss_with_secondary_choice(self) -> None:
         self.dismiss(2)
 
-    @on(Button.Pressed, "#confirm-discard")
+    @on(Button.Pressed, "#confirm-discard, #confirm-third")
     def action_discard(self) -> None:
         self.dismiss(DISCARD)
 

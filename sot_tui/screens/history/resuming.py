@@ -17,20 +17,17 @@ from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog, Dangerous
+from sot_tui.screens.dialogs.spawn_form import TOO_OLD_TO_SHARE
 from sot_tui.screens.dialogs.spawn_start import start_with_free_worktree_name
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.engine.client import ConversationSearchHit
+    from sot_tui.engine.client import ConversationSearchHit, FolderSuggestions
     from sot_tui.fleet.values import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import MachineState
-
-_CANCEL = 0
-_NEW_WORKTREE = 1
-_REPLACE_AGENT = 2
 
 
 def find_open_session(machine_state: MachineState, hit: ConversationSearchHit) -> Session | None:
@@ -131,7 +128,7 @@ def _describe_renamed_agents(machine_state: MachineState, names_before: Mapping[
 async def _choose_resume_folder(
     screen: BaseScreen[None], request: CreateRow, repository: str, worktree_name: str
 ) -> CreateRow | None:
-    """Find a folder to resume a conversation in that exists and is not in use, asking the user if needed.
+    """Find a folder to resume a conversation in that exists, and ask the user what to do if it is in use.
 
     If the conversation's worktree was removed, `repository` is the folder to offer instead. Return `request` with the
     chosen folder, or None if there is none or the user cancels.
@@ -154,20 +151,17 @@ async def _choose_resume_folder(
             missing_message if request.root else "This conversation does not say which folder it was in"
         )
         return None
-    row = next(
-        (row for row in machine_state.fleet.rows.values() if row.root == folders.project and not row.beside), None
-    )
-    if row is None:
-        return request
+    rows = [row for row in machine_state.fleet.rows.values() if row.root == folders.project and not row.beside]
+    running = [row for row in rows if not describe_how_program_ended(row)]
+    if running:
+        return await _ask_how_to_resume_in_occupied_folder(screen, request, running, folders, worktree_name)
+    if len(rows) != 1:
+        return request  # only the engine knows which of several terminals had this conversation
+    (row,) = rows
     has_shell = any(other.beside == row.id for other in machine_state.fleet.rows.values())
-    if describe_how_program_ended(row) and (has_shell or row.agent != request.agent):
+    if has_shell or row.agent != request.agent:
         return request  # the engine replaces the ended row and keeps the shell
-    if describe_how_program_ended(row):
-        return replace(request, instead_of=row.id)
-    choice = await _ask_how_to_resume_in_occupied_folder(screen, row, can_branch=folders.in_git)
-    if choice == _NEW_WORKTREE:
-        return replace(request, worktree=worktree_name)
-    return replace(request, instead_of=row.id) if choice == _REPLACE_AGENT else None
+    return replace(request, instead_of=row.id)
 
 
 async def _offer_to_create_resume_folder(screen: BaseScreen[None], old_folder: str, folder: str) -> str:
@@ -192,29 +186,49 @@ def _abbreviate_home(screen: BaseScreen[None], folder: str) -> str:
     return paths.abbreviate_home(folder, screen.machine_state.fleet.user_home)
 
 
-async def _ask_how_to_resume_in_occupied_folder(screen: BaseScreen[None], row: RowSnapshot, *, can_branch: bool) -> int:
-    """Ask the user how to resume a conversation in a folder where another agent is running.
+async def _ask_how_to_resume_in_occupied_folder(
+    screen: BaseScreen[None],
+    request: CreateRow,
+    running: Sequence[RowSnapshot],
+    folders: FolderSuggestions,
+    worktree_name: str,
+) -> CreateRow | None:
+    """Ask how to resume a conversation where other agents are running. Return the request, or None if cancelled."""
+    names = [_name_terminal(screen.machine_state, row) for row in running]
+    explanations: dict[str, str] = {}
+    requests: dict[str, CreateRow] = {}
 
-    Return `_NEW_WORKTREE`, `_REPLACE_AGENT` or `_CANCEL`.
-    """
-    line = screen.machine_state.find_agent_list_entry(make_terminal_agent_id(row.id))
-    name = line.caption if line else row.label
-    worktree = ("Worktree", "Continues in a new worktree, without the changes that are not committed.")
-    replacement = (
-        Dangerous("Replace"),
-        f"Ends {name} and any shell beside it, and continues in its place. No conversation is deleted.",
-    )
-    options = (worktree, replacement) if can_branch else (replacement,)
-    question = f"{name} is already running in this folder"
-    choice = await screen.push_screen_and_await_result(
-        ChoiceDialog(
-            screen.machine_state,
-            question,
-            options,
-            *(verb for verb, _ in options),
-            focus_confirm=can_branch,
+    def offer(verb: str, text: str, chosen: CreateRow) -> None:
+        explanations[verb] = text
+        requests[verb] = chosen
+
+    if folders.in_git:
+        offer(
+            "Worktree",
+            "Continues in a new worktree, without the changes that are not committed.",
+            replace(request, worktree=worktree_name),
         )
+    offer(
+        Dangerous("Replace"),
+        f"Ends {names[0]} and any shell beside it, and continues in its place. No conversation is deleted.",
+        replace(request, instead_of=running[0].id),
     )
-    if not choice:
-        return _CANCEL
-    return _NEW_WORKTREE if can_branch and choice == 1 else _REPLACE_AGENT
+    if folders.can_share:
+        offer(
+            "Share",
+            "Continues in this folder too. The agents work on the same files.",
+            replace(request, shares_folder=True),
+        )
+    elif folders.can_share is None:
+        explanations["Share"] = f"{TOO_OLD_TO_SHARE}."
+    question = f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} already running in this folder"
+    verbs = list(requests)
+    choice: int = await screen.push_screen_and_await_result(
+        ChoiceDialog(screen.machine_state, question, tuple(explanations.items()), *verbs, focus_confirm=folders.in_git)
+    )
+    return requests[verbs[choice - 1]] if choice else None
+
+
+def _name_terminal(machine_state: MachineState, row: RowSnapshot) -> str:
+    line = machine_state.find_agent_list_entry(make_terminal_agent_id(row.id))
+    return line.caption if line else row.label

@@ -87,6 +87,14 @@ async def test_resuming_forking_and_replacing_a_conversation_each_start_with_the
         assert starts()[2].startswith(f"{machine.project} [{account}] --permission-mode acceptEdits --resume two ")
         assert "--resume two" in (await opened.engine.run_command(GetResumeCommand(row))).text
 
+        await look_for(opened, "ox")
+        await opened.pilot.press("enter")
+        await sees(opened, "Share (3)")
+        await opened.pilot.press("right", "right", "enter")
+        await opened.until(lambda: starts()[3:] and opened.app.screen is opened.nav)
+        assert starts()[3].startswith(f"{machine.project} [] --permission-mode acceptEdits --resume one ")
+        assert [other.end_reason for other in opened.fleet.rows.values()] == ["", "", ""]
+
 
 async def test_conversation_resumes_with_its_arguments_where_another_agent_has_ended(machine, comm_home, starts):
     write_transcript(machine.home, "claude", machine.project, "ox", session="one")
