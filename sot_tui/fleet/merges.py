@@ -62,6 +62,11 @@ class MergeQueueEntry(NamedTuple):
     """The last turn before the merge got its result."""
 
     @property
+    def is_commit(self) -> bool:
+        """Whether it only commits files of a main checkout. The user then reads nothing of a merge."""
+        return self.branch == self.target
+
+    @property
     def is_pending(self) -> bool:
         return self.state in {MergeState.WAITING, MergeState.RUNNING}
 

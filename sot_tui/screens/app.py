@@ -527,5 +527,7 @@ class SotApp(PatchedApp):
                 screen.active_context,
                 screen.get_symbol_legend(),
                 states=screen.shows_agent_states(),
+                listed=screen.list_actions(),
+                context_words=screen.describe_context(),
             )
             self.push_screen(help_screen)

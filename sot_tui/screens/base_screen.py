@@ -32,7 +32,7 @@ from sot_tui.screens.widgets.status_lines import (
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import Awaitable, Callable, Coroutine, Sequence
 
     from textual.content import Content
 
@@ -226,6 +226,14 @@ class BaseScreen(PatchedScreen[T]):
         self.machine_state.show_error("The list moved just as you clicked. Please click again")
 
     # -- the help ------------------------------------------------------------------------------------------------------
+
+    def list_actions(self) -> Sequence[actions.UserAction]:
+        """Return the actions that the help and the palette list for this screen."""
+        return actions.actions_for_context(self.active_context)
+
+    def describe_context(self) -> str:
+        """Return the words that follow "Keys" in the help's heading."""
+        return self.active_context.value
 
     def get_symbol_legend(self) -> tuple[tuple[str, str], ...]:
         """Return the symbols used in this screen's list and their meanings, for the help."""

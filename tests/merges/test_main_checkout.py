@@ -1,6 +1,7 @@
 """Finishing work in the main checkout: the chosen files are checked and committed, and the user's own stay."""
 
 import json
+import re
 
 import pytest
 
@@ -12,7 +13,7 @@ from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.planning import plan_merge
 from tests.merges.prepared import MARKERS, build_task, catch_stop
 from tests.merges.project import land_in_process
-from tests.support.screens.real_engine import joined_dashboard
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 USERS_OWN = ["MM one", "?? notes"]
 
@@ -101,15 +102,73 @@ def test_file_with_earlier_edits_is_listed_if_a_branch_has_commits_to_it(shop):
     assert "one" in [file["path"] for file in json.loads(shop.run("changes", "@a", "--json")[0])["files"]]
 
 
+async def open_commit(opened, title):
+    opened.nav.select("a")
+    await opened.pilot.press("M")
+    await opened.until(lambda: title in opened.screen_text())
+
+
+async def wait_for_list(opened):
+    await opened.until(lambda: opened.app.screen is opened.nav)
+
+
 @pytest.mark.usefixtures("forked_subprocesses")
 @pytest.mark.e2e
-async def test_earlier_file_that_is_ticked_in_the_dialog_is_committed_too(shop, comm_home):
+async def test_dialog_commits_exactly_the_ticked_files_and_the_message_that_it_shows(shop, comm_home):
+    shop.git("config", "commit.cleanup", "strip")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
-        opened.nav.select("a")
-        await opened.pilot.press("M")
-        await opened.until(lambda: "[ ] notes  changed before the agent started" in opened.screen_text())
-        await opened.pilot.press("up", *"Mine", "up", "down", "down", "space")
-        await opened.until(lambda: "Commit 3 files to main" in opened.screen_text())
+        await open_commit(opened, "[ ] notes  changed before the agent started")
+        await opened.pilot.press("tab", *"Mine", "enter", "enter", *"#12")
+        await opened.pilot.press("shift+tab", "down", "down", "space", "ctrl+s")
+        await wait_for_list(opened)
+        await opened.until(lambda: not list(comm_home.parent.rglob("drafts/*.json")), "the used draft to go")
+    assert (status(shop), shop.git("log", "-1", "--format=%B")) == (["MM one"], "Mine\n\n#12\n\n")
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+@pytest.mark.e2e
+async def test_left_out_file_stays_out_after_quitting_and_for_the_next_commit(shop, comm_home):
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        await open_commit(opened, "Commit 2 of 4 files")
+        await opened.pilot.press("space", "tab", *"Kept")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        await open_commit(opened, "Commit 1 of 4 files to main (from your draft)")
         await opened.pilot.press("ctrl+s")
-        await opened.until(lambda: opened.app.screen is opened.nav)
-    assert (status(shop), shop.git("log", "-1", "--format=%s")) == (["MM one"], "Mine\n")
+        await wait_for_list(opened)
+        shop.write(shop.work, {"-n*": "more\n", "next": "work\n"})
+        await open_commit(opened, "[x] next")
+        assert "[ ] -n*" in opened.screen_text()
+        assert "Kept" not in opened.screen_text()
+    assert shop.git("show", "--format=%s", "--name-only").split() == ["Kept", "old"]
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+@pytest.mark.e2e
+async def test_refusing_hook_shows_its_last_words_and_nothing_speaks_of_a_merge(shop, comm_home):
+    shop.write(shop.work, {".git/hooks/pre-commit": "#!/bin/sh\nseq 30; echo bad price; exit 1\n"})
+    (shop.work / ".git/hooks/pre-commit").chmod(0o755)
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        await open_commit(opened, "Yes, commit")
+        steps = {
+            "question_mark": "Keys when you commit",
+            "escape": "Yes, commit",
+            "ctrl+s": "in a clean copy",
+            "down": "bad price",
+            "n": "1 not committed",
+        }
+        for key, text in steps.items():
+            await opened.pilot.press(key)
+            await opened.until(lambda text=text: text in opened.screen_text(), text)
+            assert not re.search("(?i)merg|worktree", opened.screen_text())
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+@pytest.mark.e2e
+async def test_dialog_names_both_agents_and_waits_for_the_turn_of_the_other(shop, comm_home):
+    put_entries(comm_home, second={"root": str(shop.work), "state": "working", "floor": "user"})
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        await open_commit(opened, "second has not finished its turn")
+        assert re.search(r"Work of +@?a\b.*\n.*│ +@?second", opened.screen_text())
+        assert opened.app.screen.explain_why_action_unavailable("confirm")
+        put_entries(comm_home, second={"root": str(shop.work), "state": "idle"})
+        await opened.until(lambda: "Yes, commit" in opened.screen_text())

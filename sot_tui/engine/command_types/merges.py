@@ -220,6 +220,14 @@ class CancelMerges(Command[CommandOutcome], name="cancel_merges", access=USER_ON
 
 
 @frozen
+class RememberLeftOutFiles(Command[CommandOutcome], name="leave_out_files", access=USER_ONLY):
+    """Replace the list of a main checkout's files that later plans leave out, unless the user chooses them."""
+
+    folder: str
+    files: tuple[str, ...]
+
+
+@frozen
 class DismissFinishedMerge(Command[CommandOutcome], name="dismiss_merge", access=USER_ONLY):
     """Remove a finished merge from the merge queue that the dashboard shows."""
 

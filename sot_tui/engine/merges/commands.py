@@ -27,6 +27,7 @@ from sot_tui.engine.client import (
     PreviewMerges,
     QueueMerges,
     ReadMergeOutput,
+    RememberLeftOutFiles,
     UndoMerge,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
@@ -45,6 +46,7 @@ from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.pulls.values import RequestEnd
 from sot_tui.work import git, removal, worktrees
 from sot_tui.work.merges.context import MergeFailureReason
+from sot_tui.work.merges.left_out import LeftOutFiles
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -165,6 +167,18 @@ def _describe_agent_for_worker(fleet: Fleet, key: str) -> tuple[str, ...]:
     return agent.id, labels.display_name(fleet, agent), folder, *labels.list_topics(agent)
 
 
+@command_handler(RememberLeftOutFiles, rescan=False)
+async def _remember_left_out_files(context: CommandContext, command: RememberLeftOutFiles) -> CommandOutcome:
+    if not command.folder.startswith("/") or "\0" in command.folder:
+        raise RefusedError("Name the checkout by its full path")
+
+    def save() -> None:
+        LeftOutFiles(context.home.disk, context.core.environ, command.folder).replace(command.files)
+
+    await context.core.run_in_thread("storage", save)
+    return CommandOutcome(succeeded=True)
+
+
 @command_handler(QueueMerges, log=EventTopic.MERGE, rescan=False)
 async def _queue_merges(context: CommandContext, command: QueueMerges) -> CommandOutcome:
     if not command.batch or not command.requests:
@@ -180,10 +194,11 @@ async def _cancel_merges(context: CommandContext, command: CancelMerges) -> Comm
     queue = context.get(MergeQueue)
     cancelled = await queue.cancel_merges(command.ids)
     if not cancelled:
-        raise RefusedError("Too late to cancel: that merge has finished")
+        raise RefusedError("Too late to cancel: it has finished")
     verb = "Stopping" if any(merge.state is MergeState.RUNNING for merge in cancelled) else "Cancelled"
     names = ", ".join(queue.name_tasks_in(merge.branch, merge.repository) for merge in cancelled)
-    return CommandOutcome(succeeded=True, message=f"{verb} the merge of {names}")
+    what = "the commit to" if all(merge.is_commit for merge in cancelled) else "the merge of"
+    return CommandOutcome(succeeded=True, message=f"{verb} {what} {names}")
 
 
 @command_handler(DismissFinishedMerge, rescan=False)

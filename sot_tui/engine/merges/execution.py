@@ -139,6 +139,7 @@ class _MergeAttempt:
             subject=shown.subject,
             task=shown.task,
             agent_folder=shown.agent_folder,
+            is_message_verbatim=plan.is_in_place,
         )
         if plan.will_commit_uncommitted_files(options):
             tree = uncommitted.write_tree(plan.source.path, plan.uncommitted_files)

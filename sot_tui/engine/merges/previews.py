@@ -78,9 +78,12 @@ def preview_merges(
                     request.into,
                     consent=RemovalConsent(ignored),
                     chosen=request.files,
+                    omits_left_out=True,
                     fetcher=fetcher,
                     for_request=request.for_request,
                 )
+        except planning.NothingToCommitError as error:
+            return error.reason
         except SotError as error:
             return error.message
         return "That agent has no folder on this machine"

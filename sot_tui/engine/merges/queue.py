@@ -30,9 +30,10 @@ from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.merges import UNDOING, MergeQueueEntry, MergeState, count_pending_merges
 from sot_tui.fleet.queries import branch_titles
+from sot_tui.fleet.queries.checkout_agents import list_agents_in_checkout
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
-from sot_tui.work.merges.context import MergeResult
+from sot_tui.work.merges.context import MergeResult, MergeStage
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -43,6 +44,19 @@ if TYPE_CHECKING:
 MAX_FINISHED_MERGES = 50
 """How many finished merges stay listed. Failures that the user has not dealt with are kept in addition."""
 CANCELLED = "Cancelled. Nothing was merged"
+_COMMIT_STEPS = {
+    MergeStage.WAITING.value: "Waiting for other work in this project",
+    MergeStage.BUILDING.value: "Preparing the commit",
+    MergeStage.LANDING.value: "Committing",
+}
+
+
+def _describe_step(merge: MergeQueueEntry, step: str) -> str:
+    return _COMMIT_STEPS.get(step.lower(), step) if merge.is_commit else step
+
+
+def _describe_cancellation(merge: MergeQueueEntry) -> str:
+    return "Cancelled. Nothing was committed" if merge.is_commit else CANCELLED
 
 
 class MergeQueue:
@@ -89,6 +103,8 @@ class MergeQueue:
                 if {shown.folder, shown.agent_folder} & set(self._core.fleet.shell_landings):
                     raise RefusedError(f"{shown.name} is being merged from the command line")
                 for job in [job for job in jobs.values() if job.request.shown.folder == shown.folder]:
+                    if job.progress.is_pending and job.progress.is_commit:
+                        raise RefusedError(f"Another commit to {shown.branch} is under way")
                     if job.progress.is_pending:
                         text = f"{shown.branch} is already in the merge queue"
                         raise RefusedError(self.name_tasks_in(text, shown.repository))
@@ -132,7 +148,7 @@ class MergeQueue:
             self._update_job(job.id, cancel_requested=True)
             # A merge that was started before a restart may have landed, which only a worker can tell.
             if job.progress.state is MergeState.WAITING and not job.has_started:
-                self._set_job_state(job.id, MergeState.CANCELLED, CANCELLED)
+                self._set_job_state(job.id, MergeState.CANCELLED, _describe_cancellation(job.progress))
         await self._save_jobs()
         return [job.progress for job in jobs]
 
@@ -321,7 +337,8 @@ class MergeQueue:
             if report["output"] is not None:
                 for key in running:
                     self._update_job(key, output=tuple(report["output"]))
-            if any(self._jobs[key].progress.text != report["step"] for key in running):
+            merges = (self._jobs[key].progress for key in running)
+            if any(merge.text != _describe_step(merge, report["step"]) for merge in merges):
                 self._set_state_of_jobs(running, MergeState.RUNNING, report["step"])
             if any(self._jobs[key].cancel_requested for key in running):
                 raise RefusedError(CANCELLED)
@@ -362,7 +379,10 @@ class MergeQueue:
         else:
             state = MergeState.FAILED
         fix_prompt = result.fix_prompt if state is MergeState.FAILED else ""
-        text = CANCELLED if state is MergeState.CANCELLED else self.name_tasks_in(message, job.progress.repository)
+        if state is MergeState.CANCELLED:
+            text = _describe_cancellation(job.progress)
+        else:
+            text = self.name_tasks_in(message, job.progress.repository)
         now = self._core.home.clock.now()
         agent = get_roster(self._core.fleet).find(job.progress.agent_id)
         progress = job.progress._replace(
@@ -375,7 +395,8 @@ class MergeQueue:
             is_held=bool(result.follows),
             request_branch=result.request_branch,
         )
-        summary = message if ok else f"{progress.branch} was not merged into {progress.target}: {message}"
+        failure = "Nothing was committed to" if progress.is_commit else f"{progress.branch} was not merged into"
+        summary = message if ok else f"{failure} {progress.target}: {message}"
         moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
         line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
         self._core.log_event(EventTopic.MERGE, line, ok)
@@ -393,10 +414,12 @@ class MergeQueue:
         fleet = self._core.fleet
         now = self._core.home.clock.now()
         agent = get_roster(fleet).find(job.progress.agent_id)
-        if agent is None or not agent.has_unseen_result(now):
-            return
-        if (agent.status(now).since or 0.0) <= job.queued_at:
-            await self._run_command(MarkTurnSeen(agent.id))
+        agents = [agent] if agent else []
+        if job.progress.is_commit:  # it holds the work of all who share the checkout
+            agents = list_agents_in_checkout(fleet, job.request.shown.folder) or agents
+        for agent in agents:
+            if agent.has_unseen_result(now) and (agent.status(now).since or 0.0) <= job.queued_at:
+                await self._run_command(MarkTurnSeen(agent.id))
 
     # -- state ---------------------------------------------------------------------------------------------------------
 
@@ -414,7 +437,8 @@ class MergeQueue:
 
     def _set_state_of_jobs(self, ids: Iterable[str], state: MergeState, text: str) -> None:
         for key in ids:
-            progress = self._jobs[key].progress._replace(state=state, text=text, since=self._core.home.clock.now())
+            merge = self._jobs[key].progress
+            progress = merge._replace(state=state, text=_describe_step(merge, text), since=self._core.home.clock.now())
             self._update_job(key, progress=progress)
         self._publish_progress()
 

@@ -17,6 +17,8 @@ from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.terminals.reserved_keys import format_key
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from textual.app import ComposeResult
     from textual.events import Click
 
@@ -84,14 +86,18 @@ class HelpScreen(Dialog[None]):
         signs: tuple[tuple[str, str], ...] = (),
         *,
         states: bool = True,
+        listed: Sequence[actions.UserAction] = (),
+        context_words: str = "",
     ) -> None:
         """Create the help for the screen `below`.
 
         `signs` lists that screen's symbols and their meanings. If `states` is true, the agent status symbols are
-        explained too.
+        explained too. `listed` and `context_words` replace the actions and the description of `below`.
         """
         super().__init__(machine_state)
         self._below = below
+        self._listed = listed or actions.actions_for_context(below)
+        self._heading = f"Keys {context_words or below.value}"
         self._signs = signs
         self._states = states
         self._is_brief = below is KeyContext.AGENTS
@@ -153,12 +159,12 @@ class HelpScreen(Dialog[None]):
             actions.find_action(KeyContext.EVERYWHERE, "quit"),
             actions.find_action(self.KEY_CONTEXT, "next_view")._replace(help="Show all keys."),
         ]
-        heading = Content.styled(f"Keys {self._below.value}", "b")
+        heading = Content.styled(self._heading, "b")
         return Content("\n").join([heading, *map(self._format_action_entry, shown)])
 
     def _build_help_text(self) -> Content:
-        lines = [Content.styled(f"Keys {self._below.value}", "b")]
-        unlisted = {action.name: action for action in actions.actions_for_context(self._below)}
+        lines = [Content.styled(self._heading, "b")]
+        unlisted = {action.name: action for action in self._listed}
         if self._below is KeyContext.AGENTS:
             lines += [self._format_action_entry(unlisted.pop(name)) for name in EVERYDAY_ACTIONS]
         groups = {

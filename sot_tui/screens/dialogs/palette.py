@@ -22,7 +22,7 @@ from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.widgets.top_bar import TopBar
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
     from textual.app import App, ComposeResult
 
@@ -75,7 +75,9 @@ class ActionAndAgentProvider(Provider):
         context = screen.active_context if isinstance(screen, BaseScreen) else KeyContext.EVERYWHERE
         # Settings and messages call an action by its name, which may differ from its label.
         named = [
-            _format_action_name_and_keys(action) for action in _list_actions(context) if action.name == query.strip()
+            _format_action_name_and_keys(action)
+            for action in _list_actions(actions.actions_for_context(context))
+            if action.name == query.strip()
         ]
         for name, run, description, _ in self._iter_entries(None):
             score, offsets = matcher.fuzzy_search.match(query, name)
@@ -100,7 +102,7 @@ class ActionAndAgentProvider(Provider):
         screen = self.screen
         if not isinstance(screen, BaseScreen):
             return
-        for action in _list_actions(screen.active_context):
+        for action in _list_actions(screen.list_actions()):
             reason = _explain_why_refused(screen, action)
             yield _PaletteEntry(
                 _format_action_name_and_keys(action),
@@ -127,12 +129,11 @@ def _format_palette_entry(name: Content, description: str) -> Content:
     return Content("\n").join([name, show.make_sanitized_content(description, "not bold $faint")])
 
 
-def _list_actions(context: KeyContext) -> list[actions.UserAction]:
+def _list_actions(own: Sequence[actions.UserAction]) -> list[actions.UserAction]:
     """Return the actions that the command palette offers: those of the screen's key context, and the global ones.
 
     Actions that need to know which key was pressed, such as answering by number, are left out.
     """
-    own = actions.actions_for_context(context)
     names = {action.name for action in own}
     general = (action for action in actions.actions_for_context(KeyContext.EVERYWHERE) if action.name not in names)
     return [action for action in (*own, *general) if not action.takes_key]

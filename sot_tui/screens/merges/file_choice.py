@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import TYPE_CHECKING
 
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
+from sot_tui.engine.client import RememberLeftOutFiles
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -16,33 +18,57 @@ if TYPE_CHECKING:
     from textual.events import Key
 
     from sot_tui.engine.client import UncommittedFile
+    from sot_tui.screens.window_state import MachineState
 
 MAX_ROWS = 5
 """Must match the style sheet."""
+_BOX_CELLS = 5
+"""The width of a checkbox and the scrollbar."""
 
 
 class FileChoice(OptionList):
     """A list of files with checkboxes.
 
-    Space, Enter or a click ticks a file, and then `changed` gets the names of all ticked files.
+    Space, Enter or a click ticks a file, and then `changed` gets the names of all ticked files. The engine remembers
+    the others.
     """
 
-    def __init__(self, changed: Callable[[tuple[str, ...]], None]) -> None:
+    def __init__(self, machine: MachineState, changed: Callable[[tuple[str, ...]], None]) -> None:
         super().__init__(id="merge-files", compact=True)
+        self._machine = machine
+        self._folder = ""
+        self._saving = asyncio.Lock()
         self._changed = changed
         self._files: tuple[UncommittedFile, ...] = ()
         self._ticked: set[str] = set()
 
-    def show_files(self, files: tuple[UncommittedFile, ...]) -> None:
+    @property
+    def ticked(self) -> tuple[str, ...]:
+        return tuple(sorted(self._ticked))
+
+    def show_files(self, files: tuple[UncommittedFile, ...], folder: str) -> None:
+        self._folder = folder
         if files is not self._files:
             self._files = files
             self._ticked = {file.name for file in files if file.is_chosen}
-            position = self.highlighted or 0
-            self.set_options(Option(self._format_file(file)) for file in files)
-            self.highlighted = position
+            self._redraw()
+
+    def _redraw(self) -> None:
+        position = self.highlighted or 0
+        top = self.scroll_y
+        self.set_options(Option(self._format_file(file)) for file in self._files)
+        self.scroll_y = top
+        self.highlighted = position
+
+    def on_resize(self) -> None:
+        self._redraw()
 
     def _format_file(self, file: UncommittedFile) -> Content:
-        name = show.make_sanitized_content(f"[{'x' if file.name in self._ticked else ' '}] {file.name}")
+        path = show.sanitize(file.name)
+        room = self.size.width - _BOX_CELLS
+        if 1 < room < len(path):  # a path's end tells the most
+            path = "…" + path[1 - room :]
+        name = show.make_sanitized_content(f"[{'x' if file.name in self._ticked else ' '}] {path}")
         note = "  also has earlier edits" if file.is_shared else "  changed before the agent started"
         return name + show.make_sanitized_content(note if file.is_earlier else "", "$second")
 
@@ -62,4 +88,25 @@ class FileChoice(OptionList):
         file = self._files[event.option_index]
         self._ticked ^= {file.name}
         self.replace_option_prompt_at_index(event.option_index, self._format_file(file))
-        self._changed(tuple(sorted(self._ticked)))
+        self._report_choice()
+
+    def toggle_all(self) -> None:
+        names = {file.name for file in self._files}
+        self._ticked = set() if self._ticked == names else names
+        self._redraw()
+        self._report_choice()
+
+    def _report_choice(self) -> None:
+        self.remember_left_out()
+        self._changed(self.ticked)
+
+    def remember_left_out(self) -> None:
+        names = tuple(file.name for file in self._files if file.name not in self._ticked)
+        # The app owns the worker, because the dialog may close at the next key.
+        self.app.run_worker(self._save(RememberLeftOutFiles(self._folder, names)), exit_on_error=False)
+
+    async def _save(self, command: RememberLeftOutFiles) -> None:
+        async with self._saving:  # commands on the socket can overtake each other
+            outcome = await self._machine.client.run_command(command)
+        if not outcome.succeeded:
+            self._machine.show_error(f"Your choice of files is not remembered: {outcome.message}")

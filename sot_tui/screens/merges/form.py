@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
@@ -16,6 +17,7 @@ from sot_tui.screens.dialogs.yes_no import ActionButton
 from sot_tui.screens.merges import file_choice
 from sot_tui.screens.merges.plan_text import LABEL_CELLS
 from sot_tui.screens.merges.proposal import VERBS
+from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.work.merges.plan import MERGE, SQUASH
@@ -26,8 +28,9 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widget import Widget
 
-    from sot_tui.engine.client import MergePreview
+    from sot_tui.engine.client import MergePreview, UserConfirmedMergePlan
     from sot_tui.screens.merges.proposal import MergeProposal
+    from sot_tui.screens.window_state import MachineState
 
 _LEFTOVERS = (RadioOption("leave", "leave out"), RadioOption("commit", "commit first"))
 _CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working"))
@@ -42,15 +45,25 @@ def _build_labelled_form_row(label: str, *fields: Widget) -> Horizontal:
     return Horizontal(label_text, *fields, classes="merge-line")
 
 
+def open_commit_draft(machine: MachineState, field: str, plan: UserConfirmedMergePlan, suggestion: str) -> FieldDraft:
+    """Return the draft of a field that holds a commit's message. The agents of one checkout share it."""
+    about = f"Commit message for {os.path.basename(plan.folder)}"
+    return FieldDraft.open(machine, field, plan.folder, about=about, suggestion=suggestion)
+
+
 class MergeForm(Vertical):
     """The merge dialog's option fields. Each edit updates the `MergeProposal`, and calls `changed` or `replan`."""
 
-    def __init__(self, proposal: MergeProposal, changed: Callable[[], None], replan: Callable[[], None]) -> None:
+    def __init__(
+        self, machine: MachineState, proposal: MergeProposal, changed: Callable[[], None], replan: Callable[[], None]
+    ) -> None:
         super().__init__(id="merge-form")
+        self._machine = machine
+        self._drafts: list[tuple[str, FieldDraft]] = []
         self._proposal = proposal
         self._changed = changed
         self._replan = replan
-        self._files = file_choice.FileChoice(self._set_files)
+        self._files = file_choice.FileChoice(machine, self._set_files)
         self._ignored = RadioGroup(
             _IGNORED, "keep", self._set_ignored_files_choice, self._focus_next_field, id="merge-ignored"
         )
@@ -109,14 +122,12 @@ class MergeForm(Vertical):
             self._leftovers: is_queued and bool(proposal.previews_with_uncommitted_work),
             self._ignored: is_queued and proposal.clean and proposal.has_ignored_files,
         }
-        if proposal.is_in_place:
-            visible = dict.fromkeys(visible, False) | {self._target: len(proposal.previews[0].branches) > 1}
-        files = (
-            proposal.previews[0].files
-            if proposal.is_for_single_agent and is_queued and proposal.commits_leftovers
-            else ()
-        )
-        self._files.show_files(files)
+        plan = proposal.previews[0].shown if proposal.is_for_single_agent else None
+        files = proposal.previews[0].files if plan and is_queued and proposal.commits_leftovers else ()
+        if plan:
+            self._files.show_files(files, plan.folder)
+            if self._message.draft is None:
+                self._message.keep_as(self._open_draft("squash-message", plan, ""))
         visible[self._files] = bool(files)
         for field, line in self._lines.items():
             line.display = visible[field]
@@ -127,6 +138,15 @@ class MergeForm(Vertical):
         if visible[self._method] and method_cells > width - LABEL_CELLS:
             rows += 1  # the methods wrap
         return rows
+
+    def _open_draft(self, field: str, plan: UserConfirmedMergePlan, suggestion: str) -> FieldDraft:
+        draft = open_commit_draft(self._machine, field, plan, suggestion)
+        self._drafts.append((plan.agent, draft))
+        return draft
+
+    def list_drafts(self) -> list[tuple[str, FieldDraft]]:
+        """Return the drafts of the message fields, each with its agent's id."""
+        return self._drafts
 
     def _show_commit_messages(self, width: int) -> int:
         """Show a message field for each agent whose uncommitted work will be committed. Return the rows they take.
@@ -139,10 +159,12 @@ class MergeForm(Vertical):
         )
         hint_text = f" {key_label_for('up', KeyContext.MERGE)} to edit"
         for preview in wanted:
-            if preview.agent not in self._commit_lines:
+            if preview.shown and preview.agent not in self._commit_lines:
                 self._suggest_message_that_fits(preview, width)
                 text = show.sanitize(proposal.commit_messages[preview.agent])
-                field = TextField(text, name=preview.agent, compact=True)
+                draft = self._open_draft("commit-subject", preview.shown, text)
+                proposal.commit_messages[preview.agent] = draft.text
+                field = TextField(name=preview.agent, compact=True).keep_as(draft)
                 hint = show.SanitizedTextWidget(Content(hint_text), classes="merge-hint")
                 line = _build_labelled_form_row(
                     "Commit as" if proposal.is_for_single_agent else proposal.get_name(preview), field, hint

@@ -9,10 +9,12 @@ from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.pulls.values import CLOSED
+from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.merges.other_marked import OtherMarkedAgents
-from sot_tui.screens.merges.plan_dialog import MergeDialog
+from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
+from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
 from sot_tui.work.merges.plan import MERGE
 
 if TYPE_CHECKING:
@@ -37,6 +39,12 @@ def _has_next_step_on_github(entry: AgentListEntry) -> bool:
     return is_as_sent and status.pull.is_ready_to_merge
 
 
+def _is_one_commit(machine: MachineState, entries: Sequence[AgentListEntry]) -> bool:
+    """Return whether these agents all work in one main checkout that has no branch to merge into."""
+    statuses = [find_git_status(machine.fleet, entry) for entry in entries]
+    return all(map(would_merge_only_commit, statuses)) and len({git.top for git in statuses if git}) == 1
+
+
 def open_merge_dialog(
     app: App[None], machine_state: MachineState, entries: Sequence[AgentListEntry], started: Sequence[str] = ()
 ) -> None:
@@ -54,6 +62,9 @@ def open_merge_dialog(
             machine_state.show_error(f"{labels.display_name(fleet, entry.agent)} is being merged from the command line")
             return
         merge = find_unresolved_merge(fleet.merges, entry.agent.id)
+        if merge and merge.is_pending and merge.is_commit and len(entries) == 1:
+            machine_state.show_error(f"Its files are being committed. {key_label_for('merge_queue')} shows the queue")
+            return
         if merge and merge.is_pending:
             already_queued.append(entry)
         else:
@@ -83,6 +94,10 @@ def open_merge_dialog(
                 app, machine_state, [entry for group in others for entry in group], [*started, *identities]
             )
 
+    if _is_one_commit(machine, first):
+        is_only_dialog = not (others or started)
+        open_commit_dialog(app, machine, identities[0], then=None if is_only_dialog else continue_with_next_machine)
+        return
     dialog = MergeDialog(
         machine,
         *identities,

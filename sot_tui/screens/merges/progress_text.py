@@ -46,6 +46,12 @@ _LIST_BADGES = {
     MergeState.RUNNING: (" merging", "strong"),
     MergeState.FAILED: (" not merged", "warn"),
 }
+_COMMIT_LABELS = {
+    MergeState.WAITING: "to commit",
+    MergeState.RUNNING: "committing",
+    MergeState.MERGED: "committed",
+    MergeState.FAILED: "not committed",
+}
 
 
 def _find_unresolved_merge_of_agent(fleet: Fleet, line: AgentListEntry) -> MergeQueueEntry | None:
@@ -74,6 +80,9 @@ def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tup
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge and merge.is_for_request and merge.state is MergeState.RUNNING:
         return " sending", "strong"
+    if merge and merge.is_commit:
+        _, style = _LIST_BADGES[merge.state]
+        return f" {_COMMIT_LABELS[merge.state]}", style
     return _LIST_BADGES[merge.state] if merge else None
 
 
@@ -111,7 +120,7 @@ def format_merge_counts_by_state(merges: Iterable[MergeQueueEntry], fixed: Colle
     Running merges get no number: they include the tasks that the plan left out, so it would differ from the plan's.
     """
     counts = Counter(_FIXED if merge in fixed else _choose_count_label(merge) for merge in merges)
-    labels = (_BEING_UNDONE, _IN_REQUEST, *_COUNT_LABELS.values(), _FIXED, _CLEANED_UP)
+    labels = (_BEING_UNDONE, _IN_REQUEST, *_COUNT_LABELS.values(), *_COMMIT_LABELS.values(), _FIXED, _CLEANED_UP)
     return ", ".join(label if label == _UNDER_WAY else f"{counts[label]} {label}" for label in labels if counts[label])
 
 
@@ -126,6 +135,8 @@ def _choose_count_label(merge: MergeQueueEntry) -> str:
         return _BEING_UNDONE
     if is_only_cleaned_up(merge):
         return _CLEANED_UP
+    if merge.is_commit and merge.state in _COMMIT_LABELS:
+        return _COMMIT_LABELS[merge.state]
     return _COUNT_LABELS[merge.state]
 
 
@@ -156,6 +167,8 @@ def format_merge_queue_status(
         if len(pending) > 1:
             subject = "a pull request" if pending[0].is_for_request else f"into {pending[0].target}"
         parts = [f"{'Sending' if pending[0].is_for_request else 'Merging'} {subject}"]
+        if all(merge.is_commit for merge in pending):
+            parts = [f"Committing to {pending[0].target}"]
         if failed:
             parts.append(f"{failed} not merged")
         parts.append(f"{key_label_for('merge_queue')} shows the queue")

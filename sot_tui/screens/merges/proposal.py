@@ -105,8 +105,6 @@ class MergeProposal:
         for preview in self.previews:
             if not self.commit_messages.get(preview.agent):
                 self.commit_messages[preview.agent] = preview.commit_message
-        if self.is_in_place and self.method:
-            self.commits_leftovers = True
         mergeable = [preview for preview in self.previews if preview.shown]
         if mergeable and not self.method:
             self.method = self._choose_default_method(mergeable)
@@ -322,17 +320,15 @@ class MergeProposal:
             return GO_ON  # to the first task's own plan
         if self.needs_request_plans:
             return "Push"
-        return "Commit" if self.is_in_place else VERBS.get(self.method, "")
+        return VERBS.get(self.method, "")
 
     def explain_why_option_unavailable(self, name: str) -> str:
         """Return why the dialog's action `name` has nothing to change in these plans, or ""."""
         match name:
-            case "details" if self.is_in_place or not self.planned_merges:
+            case "details" if not self.planned_merges:
                 return "There are no more details"
-            case "method" if self.is_in_place or not self.has_commits:
+            case "method" if not self.has_commits:
                 return "There is nothing to merge"
-            case "commit" if self.is_in_place:
-                return "Tick the files to commit"
             case "commit" if not self.previews_with_uncommitted_work:
                 return "Everything is committed"
             case "set_up_project" if not self.previews or not self.previews[0].folder:

@@ -15,7 +15,8 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.merges import follow_up, progress_text
-from sot_tui.screens.merges.plan_dialog import OUTPUT_POLL_SECS, MergeDialog
+from sot_tui.screens.merges.landing_dialog import OUTPUT_POLL_SECS
+from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -69,7 +70,8 @@ class _MergeQueueEntry(NamedTuple):
     @property
     def merge_status_text(self) -> str:
         if self.is_fixed:
-            return f"Fixed. Press {key_label_for('merge', KeyContext.MERGE_QUEUE)} to merge it"
+            verb = "commit" if self.merge.is_commit else "merge"
+            return f"Fixed. Press {key_label_for('merge', KeyContext.MERGE_QUEUE)} to {verb} it"
         if self.merge.state is MergeState.HANDED_BACK:
             return f"Asked to fix: {omit_own_title(self.merge)}"
         return omit_own_title(self.merge) or "Waiting"
@@ -84,8 +86,9 @@ class _MergeQueueEntry(NamedTuple):
     @property
     def heading(self) -> str:
         merge = self.merge
-        is_titled = merge.title and merge.branch != merge.target
-        return show.sanitize(f"{quote_title(self.title) if is_titled else merge.branch} into {merge.target}")
+        if merge.is_commit:
+            return show.sanitize(f"Commit to {merge.target}")
+        return show.sanitize(f"{quote_title(self.title) if merge.title else merge.branch} into {merge.target}")
 
 
 def _describe_finished_merge(

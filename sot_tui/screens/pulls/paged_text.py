@@ -34,9 +34,8 @@ class MustReadTextView(VerticalScroll, can_focus=False):
         if content != self._text.content:
             self._text.set_content(content)
             self._has_reached_end = False
-            if from_end:
-                self.scroll_end(animate=False)
-            else:
+            self.anchor(from_end)  # the end stays in view when the height changes
+            if not from_end:
                 self.scroll_home(animate=False)
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:

@@ -88,7 +88,8 @@ class MergeCommitBuilder:
         method = plan.choose_method(self._options)
         if plan.is_in_place:
             self._stage_predicted_tree()
-            self._run_git_commit("--file", scratch.write_message_file(self._options.commit_message))
+            cleanup = ["--cleanup=verbatim"] if self._options.is_message_verbatim else []
+            self._run_git_commit(*cleanup, "--file", scratch.write_message_file(self._options.commit_message))
         elif method == SQUASH:
             self._squash()
         elif method == REBASE:

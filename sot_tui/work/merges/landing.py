@@ -224,7 +224,7 @@ class _Landing:
             if plans.read_branch_tip(first.checkout, first.target) != old:
                 builds -= 1
                 if builds < 1:
-                    message = f"{first.target} has moved meanwhile, so the result is out of date. Merge again"
+                    message = f"{first.target} has moved meanwhile, so the result is out of date. Try again"
                     raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
             elif is_intact:
                 return old, chain

@@ -49,6 +49,8 @@ class MergeOptions(NamedTuple):
     task: str = ""
     agent_folder: str = ""
     """The agent's work folder. The agent list looks up the combined pull request by this folder."""
+    is_message_verbatim: bool = False
+    """The user has seen all of `commit_message`, so git must not tidy it, or drop its lines that begin with `#`."""
 
 
 class MergePlan(NamedTuple):

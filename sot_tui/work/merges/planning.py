@@ -20,6 +20,7 @@ from sot_tui.work.decisions.guard import read_clearance
 from sot_tui.work.earlier_changes import find_earlier_changes
 from sot_tui.work.merges import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merges.commits import CommitsToMerge, select_commits_to_merge
+from sot_tui.work.merges.left_out import LeftOutFiles
 from sot_tui.work.merges.plan import METHODS, MergePlan, find_repository, read_branch_tip
 from sot_tui.work.merges.upstream import NO_UPSTREAM, UpstreamFetcher
 from sot_tui.work.pulls.tracking import PullRequestTracker
@@ -37,6 +38,14 @@ PLANNING_THREADS = 4
 _MAX_TARGETS = 200
 
 
+class NothingToCommitError(RefusedError):
+    """A main checkout has nothing to merge or commit. `reason` says so to a user who only meant to commit."""
+
+    def __init__(self, message: str, reason: str) -> None:
+        super().__init__(message)
+        self.reason = reason
+
+
 def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
     home: CommHome,
     folder: str,
@@ -46,6 +55,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
     clean: bool = True,
     consent: RemovalConsent = NO_CONSENT,
     chosen: Sequence[str] | None = None,
+    omits_left_out: bool = False,
     fetcher: UpstreamFetcher | None = None,
     for_request: bool = False,
 ) -> MergePlan:
@@ -53,6 +63,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
 
     `clean=False` skips the slow check of whether the worktree could be removed afterwards. In the main checkout,
     `chosen` names the uncommitted files that may be committed; by default those that changed since its agent started.
+    `omits_left_out` takes from that default what the user has left out before.
     Without a `fetcher`, the target is taken as it is, even if its upstream is newer.
     """
     try:
@@ -73,7 +84,8 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
             rows=tuple(occupant for occupant in present if occupant.row),
         )
         if plan.is_main_checkout:
-            plan = _choose_files(plan, present, chosen)
+            left_out = LeftOutFiles(home.disk, os.environ, plan.source.path).read() if omits_left_out else ()
+            plan = _choose_files(plan, present, chosen, left_out)
         # This comes after the fingerprint, which then catches every later edit.
         only = plan.uncommitted_files if plan.is_in_place else None
         plan = plan._replace(clearance=read_clearance(home.disk, source, target, only))
@@ -145,16 +157,18 @@ def _find_obstacle_to_pulling(plan: MergePlan, all_occupants: Sequence[AgentOrSh
     return targets.inspect_target_checkout(plan.repo, plan.target, pulled, all_occupants).blocker
 
 
-def _choose_files(plan: MergePlan, present: Sequence[AgentOrShellInFolder], chosen: Sequence[str] | None) -> MergePlan:
+def _choose_files(
+    plan: MergePlan, present: Sequence[AgentOrShellInFolder], chosen: Sequence[str] | None, left_out: Collection[str]
+) -> MergePlan:
     """Split the main checkout's uncommitted files into those to commit and those to leave alone.
 
-    Without `chosen`, the files that have not changed since before the agent started are left alone.
+    Without `chosen`, the files that have not changed since before the agent started are left alone, as is `left_out`.
     """
     top = plan.source.path
     names = plan.uncommitted_files
     started_at = _find_start_of_unrecorded_agents(present) if plan.is_in_place else 0.0
     earlier = find_earlier_changes(top, names, started_at)
-    wanted = set(names) - set(earlier.untouched) if chosen is None else set(chosen)
+    wanted = set(names) - {*earlier.untouched, *left_out} if chosen is None else set(chosen)
     files = tuple(name for name in names if name in wanted)
     return plan._replace(
         uncommitted_files=files,
@@ -203,19 +217,26 @@ def _find_source_checkout(folder: str, into: str) -> tuple[checkout.Checkout, st
     operation = work_tree.read_operation()
     if operation:
         raise RefusedError(f"{operation.capitalize()} is under way in {work_tree.top}. Finish or abort it first")
+    is_main = work_tree.git_folder == work_tree.common
     if not work_tree.head or not work_tree.branch:
         reason = "its head is detached" if work_tree.head else "no commits"
-        raise RefusedError(f"Nothing to merge in {work_tree.top}: {reason}")
+        message = f"Nothing to merge in {work_tree.top}: {reason}"
+        if is_main:
+            advice = "Switch to a branch first" if work_tree.head else "Make the first one with git"
+            raise NothingToCommitError(message, f"Cannot commit in {work_tree.top}: {reason}. {advice}")
+        raise RefusedError(message)
     target = into or work_tree.base
     if not target or target == work_tree.branch:
-        is_main = work_tree.git_folder == work_tree.common
         if is_main and uncommitted.read_uncommitted_files(work_tree.top).names:
             return work_tree, work_tree.branch
         nothing_to_commit = ", and nothing to commit" if is_main else ""
-        raise RefusedError(
+        message = (
             f"{work_tree.branch} has no base to merge into{nothing_to_commit}. "
             "Name another branch with sot-tui merge --into"
         )
+        if is_main:
+            raise NothingToCommitError(message, f"There is nothing to commit on {work_tree.branch}")
+        raise RefusedError(message)
     return work_tree, target
 
 

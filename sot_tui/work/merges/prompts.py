@@ -154,6 +154,12 @@ def build_unlanded_work_note(senders: Sequence[str]) -> str:
 
 
 def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) -> str:
+    if plan.is_in_place:
+        request = (
+            f"The repository's {hook} hook refuses to commit your changes. "
+            "Please fix what it reports, without changing or skipping the hook."
+        )
+        return _append_command_output(request, output)
     return _append_command_output(
         f"The repository's {hook} hook refuses your work on {plan.source.branch}, so it cannot be merged into "
         f"{plan.target}. Please fix what it reports and commit, without changing or skipping the hook.",

@@ -152,7 +152,7 @@ class ScratchWorktree:
         environ = self._environ | _NO_DOWNLOADS
         code, output = run_cancellable_command(self._context, argv, self.path, environ, show_output=False)
         if code:
-            raise RefusedError(f"The scratch worktree {self.path} could not be prepared: {' '.join(output[-2:])}")
+            raise RefusedError(f"The scratch copy {self.path} could not be prepared: {' '.join(output[-2:])}")
 
     def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExitAndOutput:
         """Run git as the user would, with the hooks that can refuse a commit."""
@@ -187,7 +187,7 @@ class ScratchWorktree:
             self.run_git_without_hooks("lfs", "checkout")  # only what the user has downloaded
         errors = ignored_files.copy_project_files(self.plan.checkout, self.path)
         if errors:
-            raise RefusedError(f"The scratch worktree could not be prepared: {errors[0]}")
+            raise RefusedError(f"The scratch copy could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
     def delete_copied_files(self) -> None:

@@ -21,7 +21,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.values import EngineRole
-from sot_tui.screens.merges import plan_dialog
+from sot_tui.screens.merges import landing_dialog, plan_dialog
 from sot_tui.screens.merges.file_choice import FileChoice
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
@@ -31,7 +31,7 @@ from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.scenes import open_scene
 
-pytestmark = [pytest.mark.guard, pytest.mark.shorten(plan_dialog, OUTPUT_POLL_SECS=3600)]
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(landing_dialog, OUTPUT_POLL_SECS=3600)]
 
 AGENT = "row:shop-wt-coupons"
 HOSTILE = "x\x1b[2J"
@@ -191,7 +191,7 @@ def test_other_work_that_is_already_queued_is_not_offered(monkeypatch):
     scene.show_running_queue(NOW)
     window = DashboardState(scene).local
     passed = [window.find_agent_list_entry(f"row:shop-wt-{name}").agent for name in ("ledger", "search")]
-    monkeypatch.setattr(plan_dialog, "list_passed_tasks", lambda *_: passed)
+    monkeypatch.setattr(landing_dialog, "list_passed_tasks", lambda *_: passed)
     assert MergeDialog(window, AGENT)._list_others_that_passed() == ["row:shop-wt-ledger"]
 
 
@@ -217,3 +217,21 @@ async def test_subject_from_the_conversation_is_used_only_if_all_of_it_is_shown(
         await one.until(lambda: scene.commands_of_type(QueueMerges))
     (queued,) = scene.commands_of_type(QueueMerges)
     assert queued.requests[0].choices.commit_message == expected
+
+
+async def test_commit_shows_all_of_a_long_task_before_it_becomes_the_message():
+    task = "\n".join(f"Step {number}." for number in range(30))
+    shown = replace(LOOSE.shown, target=LOOSE.shown.branch, task=task, is_text_public=True)
+    files = (UncommittedFile(HOSTILE, is_chosen=True, is_earlier=False),)
+    async with open_plan(replace(LOOSE, shown=shown, files=files, commit_message="Subject")) as (one, scene, _):
+        scene.answers[QueueMerges] = CommandOutcome.failure("Not now")
+        await one.until(lambda: "Step 3." in one.screen_text())
+        seen = ""
+        for _ in task.splitlines():
+            if not scene.commands_of_type(QueueMerges):
+                seen += one.screen_text()
+                await one.pilot.press("ctrl+s")
+        (request,) = scene.commands_of_type(QueueMerges)[0].requests
+        assert (request.choices.commit_message, request.shown.task) == (f"Subject\n\n{task}", "")
+        assert [line for line in task.splitlines() if line not in seen] == []
+        assert "\x1b" not in seen

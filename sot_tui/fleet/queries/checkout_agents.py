@@ -1,0 +1,24 @@
+"""Finds the agents whose changes are one piece of work, because they share a checkout. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.agents import catalog
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.roster import get_roster
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
+
+
+def list_agents_in_checkout(fleet: Fleet, top: str) -> list[AgentView]:
+    """Return the agents that work in a checkout or one of its folders. Shells and the user are left out."""
+
+    def works_there(agent: AgentView) -> bool:
+        is_user = agent.is_registered and agent.address == fleet.operator
+        if is_user or agent.kind == catalog.SHELL.key or not agent.is_local:
+            return False
+        git = fleet.git.get(agent.work_folder)
+        return top == (git.top if git else agent.work_folder)
+
+    return [agent for agent in get_roster(fleet) if works_there(agent)]

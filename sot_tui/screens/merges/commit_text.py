@@ -1,0 +1,97 @@
+"""What the commit dialog says. No I/O."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import catalog
+from sot_tui.base.plurals import pluralize
+from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, UserAction, actions_for_context
+from sot_tui.screens.merges.plan_text import LABEL_CELLS
+from sot_tui.work.merges.messages import add_task
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from textual.content import Content
+
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.merges.proposal import PlannedMerge
+
+_KEY_WORDS = {
+    "confirm": ("commit", "Run the check, and commit the ticked files."),
+    "reply": ("ask agent", "Ask the agent to fix what failed."),
+    "background": ("background", "Go back to the list while the check runs."),
+    "commit": ("all/none", "Tick all files, or none. Space ticks one."),
+    "target": ("", "Choose another branch for this work."),
+    "set_up_project": ("set up", "Choose the project's set-up and check commands."),
+    "reload": ("refresh", "Look at the files again."),
+}
+_UNLISTED_KEYS = frozenset({"details", "method", "mark", "undo"})
+_CHUNK_CHARS = 1000
+"""A long command is wrapped in pieces of this size, because a longer line would be cut off."""
+
+
+def list_commit_actions() -> list[UserAction]:
+    """Return the merge dialog's actions that a commit has, in its own words. The user's `[keys]` hold for both."""
+    listed = []
+    for action in actions_for_context(KeyContext.MERGE):
+        if action.name not in _UNLISTED_KEYS:
+            label, help_text = _KEY_WORDS.get(action.name, (action.label, action.help))
+            listed.append(action._replace(label=label, help=help_text))
+    return listed
+
+
+def format_title(plan: PlannedMerge, ticked: int) -> str:
+    total = len(plan.preview.files)
+    files = pluralize(total, "file")
+    count = files if ticked == total else f"{ticked:,} of {files}"
+    return f"Commit {count} to {plan.shown.target}"
+
+
+def suggest_message(plan: PlannedMerge) -> str:
+    """Return a subject, with a planned task's text as the body."""
+    subject = plan.preview.commit_message_if_shown or plan.preview.commit_message
+    task = plan.shown.task if plan.shown.is_text_public else ""
+    return show.sanitize_for_editing(add_task(subject, task))
+
+
+def list_commands(plan: PlannedMerge) -> list[tuple[str, str]]:
+    """Return the project's commands and the git hooks that the commit runs."""
+    facts = plan.description.facts
+    commands = [facts[position] for position in plan.description.get_digest().commands]
+    return commands + [(label, text) for label, text in facts if label == "Hooks"]
+
+
+def render_facts(plan: PlannedMerge, agents: Sequence[AgentListEntry], width: int) -> list[Content]:
+    """Render whose work this is, what will run, and any reason to wait. Nothing is cut short."""
+    preview = plan.preview
+    facts = [
+        *(("" if position else "Work of", _name_agent(entry)) for position, entry in enumerate(agents)),
+        *list_commands(plan),
+        ("Report", preview.headline or ""),
+        ("Left out", "; ".join(preview.stray_work)),
+        ("Warning", preview.doubts),
+    ]
+    return [
+        show.format_with_hanging_indent(
+            label if at == 0 else "", text[at : at + _CHUNK_CHARS], width, LABEL_CELLS, _CHUNK_CHARS
+        )
+        for label, text in facts
+        for at in range(0, len(text), _CHUNK_CHARS)
+    ]
+
+
+def describe_blocker(plan: PlannedMerge, agents: Sequence[AgentListEntry]) -> str:
+    """Return the engine's reason not to commit. An agent with which it begins is called as in the list."""
+    blocker = plan.description.blocker
+    for entry in agents:
+        if blocker.startswith(f"{entry.name} has not "):
+            return entry.caption + blocker.removeprefix(entry.name)
+    return blocker
+
+
+def _name_agent(entry: AgentListEntry) -> str:
+    kind = entry.agent.kind
+    return f"{entry.caption} ({catalog.get_agent_definition(kind).name})" if kind else entry.caption

@@ -1,0 +1,34 @@
+"""Remembers the files of a main checkout that the user has left out of a commit, so that the next omits them too.
+
+Each checkout has one file in `tui/left-out/`.
+"""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import paths
+from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import short_hash
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from sot_tui.base.disk import Disk
+
+_MAX_BYTES = 64 * 1024 * 1024
+"""Enough for a folder of dependencies that git does not ignore."""
+
+
+class LeftOutFiles:
+    def __init__(self, disk: Disk, environ: Mapping[str, str], top: str) -> None:
+        path = f"{paths.tui_state_folder(environ)}/left-out/{short_hash(os.path.realpath(top))}.json"
+        self._file = JsonFile(disk, path, _MAX_BYTES)
+
+    def read(self) -> tuple[str, ...]:
+        """Raises SotError if the record is unreadable, since the files would otherwise be committed by default."""
+        return self._file.read_or_default_only_if_missing(stored_as(tuple[str, ...], "files"), ())
+
+    def replace(self, names: Iterable[str]) -> None:
+        self._file.write_or_raise_user_error({"files": sorted(names)})
