@@ -13,10 +13,11 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.git.landing import NO_COMMITS
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git
-from sot_tui.work.merges import landing, locking, messages, plan as plans, planning, records, steps, uncommitted, undo
+from sot_tui.work.merges import landing, locking, plan as plans, planning, records, steps, uncommitted, undo
 from sot_tui.work.merges.context import MergeContext, MergeResult, MergeStoppedError
 from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import sending
@@ -123,7 +124,7 @@ class _MergeAttempt:
         choices = self._choices
         own_commit = self._find_commit_from_earlier_attempt()
         plan = self._replan_without_unconfirmed_cleanup()
-        commit_message = "" if own_commit else messages.add_task(choices.commit_message, shown.task)
+        commit_message = "" if own_commit else add_task(choices.commit_message, shown.task)
         if (plan.source.branch, plan.source.head) != (shown.branch, own_commit or shown.head):
             raise steps.build_branch_changed_error(shown.branch)
         fingerprint = plan.uncommitted_fingerprint if plan.uncommitted_files else ""

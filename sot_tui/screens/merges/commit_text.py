@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
+from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, UserAction, actions_for_context
 from sot_tui.screens.merges.plan_text import LABEL_CELLS
-from sot_tui.work.merges.messages import add_task
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

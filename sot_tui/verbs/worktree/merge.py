@@ -10,6 +10,7 @@ from functools import partial
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
+from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity, spawning, user_check
@@ -402,7 +403,7 @@ class _MergeCommand:
         commit_message = ""
         is_committed = agent.id in self._committing or plan.clearance.is_accepted
         if plan.uncommitted_files and is_committed and agent.id not in self._carried:
-            suggested = messages.add_task(messages.suggest_commit_subject(plan, subject), task)
+            suggested = add_task(messages.suggest_commit_subject(plan, subject), task)
             commit_message = args.values_by_option_name.get("--commit-message", suggested).strip()
         method = next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method)
         return plans.MergeOptions(

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-import textwrap
 
+from sot_tui.base.git.commit_body import add_task, simplify_wording
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.task_text import ATTACHMENT_TAG
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
@@ -16,7 +15,6 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.commits import OwnCommit
     from sot_tui.work.merges.plan import MergeOptions, MergePlan
 
-_BODY_COLUMNS = 72
 _CONVENTIONAL_TYPE = re.compile(r"(?P<type>\w+)(?:\([^)]*\))?(?P<breaks>!)?: ")
 """The prefix of a Conventional Commits subject, as in `feat(api)!: drop v1`."""
 _TYPE_RANKS = {"feat": 3, "fix": 2, "perf": 2, **dict.fromkeys(("test", "docs", "style", "chore", "ci", "build"), 0)}
@@ -38,24 +36,6 @@ def suggest_commit_subject(plan: MergePlan, subject: str) -> str:
 def _is_recent_subject(plan: MergePlan, subject: str, commit: str) -> bool:
     log = ("log", "-20", "--first-parent", "--no-show-signature", "--format=%s", commit, "--")
     return subject in git.read_output(plan.source.path, *log).split("\n")
-
-
-def add_task(message: str, task: str) -> str:
-    """Append the task to a message, without repeating the subject or a task that the message already has."""
-    task = ATTACHMENT_TAG.sub(r"[\1 \2]", task)
-    lines = [sanitize_line(line, len(line) + 1).rstrip() for line in task.expandtabs(4).strip().splitlines()]
-    if not message or _simplify(" ".join(lines)) in _simplify(message):
-        return message
-    if _simplify(lines[0]) == _simplify(message.partition("\n")[0]):
-        lines = "\n".join(lines[1:]).lstrip("\n").splitlines()
-        if _simplify(" ".join(lines)) in _simplify(message):
-            return message
-    wrapper = textwrap.TextWrapper(_BODY_COLUMNS, break_long_words=False, break_on_hyphens=False)
-    return "\n".join((message, "", *map(wrapper.fill, lines)))
-
-
-def _simplify(text: str) -> str:
-    return " ".join(text.split()).rstrip(".!?").lower()
 
 
 def _list_authored_commits(plan: MergePlan) -> list[OwnCommit]:
@@ -93,7 +73,7 @@ def default_merge_message(plan: MergePlan, options: MergeOptions) -> str:
     subject = _choose_subject(plan, options)
     # The only commit of a task stands right below its merge in the log, so its subject is not said again.
     if subject == merge or len(_list_authored_commits(plan)) == 1:
-        is_said = _simplify(options.task) == _simplify(subject)
+        is_said = simplify_wording(options.task) == simplify_wording(subject)
         return merge if is_said else add_task(merge, options.task)
     if "commit-msg" in plan.hooks_to_run(options):  # such hooks know a merge by git's words
         return add_task(f"{merge}: {subject}", options.task)

@@ -4,11 +4,11 @@ from itertools import combinations
 
 import pytest
 
+from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
 from sot_tui.work.conflicts.send_back import StayingTask, chain_tasks
 from sot_tui.work.merges import relocking
 from sot_tui.work.merges.blame import find_first_failure
-from sot_tui.work.merges.messages import add_task
 
 
 def land(count, fails):
