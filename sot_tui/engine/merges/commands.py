@@ -45,8 +45,8 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.pulls.values import RequestEnd
 from sot_tui.work import git, removal, worktrees
+from sot_tui.work.left_out_files import LeftOutFiles
 from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.left_out import LeftOutFiles
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

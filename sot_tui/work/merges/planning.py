@@ -18,9 +18,9 @@ from sot_tui.work.branches import stacked
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.decisions.guard import read_clearance
 from sot_tui.work.earlier_changes import find_earlier_changes
+from sot_tui.work.left_out_files import LeftOutFiles
 from sot_tui.work.merges import cleanup, dry_run, fast_forward, hooks, inspection, target as targets, uncommitted
 from sot_tui.work.merges.commits import CommitsToMerge, select_commits_to_merge
-from sot_tui.work.merges.left_out import LeftOutFiles
 from sot_tui.work.merges.plan import METHODS, MergePlan, find_repository, read_branch_tip
 from sot_tui.work.merges.upstream import NO_UPSTREAM, UpstreamFetcher
 from sot_tui.work.pulls.tracking import PullRequestTracker
