@@ -24,6 +24,12 @@ CHANGE_MODE = AnswerConfirmation(
     "Change mode",
     "The mode decides what it may do without asking you.",
 )
+APPROVE_PLAN = AnswerConfirmation(CHANGE_MODE.note)
+_PLAN_APPROVAL = re.compile(
+    r"Yes, (auto-accept edits|manually approve edits|and use auto mode|and switch to default \(ask each time\).*"
+    r"|implement this plan(:? Switch to Default\b.*)?)"  # Codex, whose plan mode is separate from its permissions
+)
+"""An option that approves a plan and names the next mode. One that bypasses permissions or clears context is not."""
 ALLOW_LATER_REQUESTS = AnswerConfirmation(
     "also allows later requests", "Allow {} from now on?", "Allow", "This answer also covers later requests."
 )
@@ -42,6 +48,15 @@ _TRUSTING_LABEL = re.compile(
     r"(yes, (I )?)?trust\b|yes(, proceed|, continue)?$|yes, and remember this folder", re.IGNORECASE
 )
 """An option that trusts a folder, such as `Yes, I trust this folder` or `Yes, continue`."""
+
+
+def describe_mode_change(label: str, *, has_plain_yes: bool) -> AnswerConfirmation:
+    """Return the wording for an answer that changes the mode.
+
+    A plan has no plain Yes: it asks which mode comes next, so a confirmation would only repeat the question.
+    """
+    is_plan_approval = not has_plain_yes and _PLAN_APPROVAL.fullmatch(" ".join(label.split()))
+    return APPROVE_PLAN if is_plan_approval else CHANGE_MODE
 
 
 def describe_lasting_answer(dialog_lines: tuple[str, ...], label: str) -> AnswerConfirmation:

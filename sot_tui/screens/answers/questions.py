@@ -12,6 +12,8 @@ from sot_tui.fleet.values import KEYS, PendingAgentRequest
 from sot_tui.screens.answers import confirmations
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.engine.client import TerminalDialogContent
     from sot_tui.fleet.agent_view import AgentView
 
@@ -32,11 +34,12 @@ class AnswerOption(NamedTuple):
     label: str
     effect: str
     lasting_wording: confirmations.AnswerConfirmation = confirmations.ALLOW_LATER_REQUESTS
+    mode_wording: confirmations.AnswerConfirmation = confirmations.CHANGE_MODE
 
     @property
     def confirmation(self) -> confirmations.AnswerConfirmation:
         """The wording to use if this answer must be confirmed."""
-        return confirmations.CHANGE_MODE if self.effect == effects.CHANGE_MODE else self.lasting_wording
+        return self.mode_wording if self.effect == effects.CHANGE_MODE else self.lasting_wording
 
     @property
     def needs_confirmation(self) -> bool:
@@ -122,7 +125,15 @@ def question_from_request(request: PendingAgentRequest, project: str = "") -> Ag
     answers.append(AnswerOption(NO_KEY, "No, decline to answer" if is_question else NO, effects.DENY))
     if request.is_multi_select:
         answers.append(AnswerOption(SUBMIT_KEY, "Submit", effects.CHOICE))
-    return AgentQuestion(request.lines, tuple(answers), request, project=project)
+    return AgentQuestion(request.lines, _word_mode_changes(answers), request, project=project)
+
+
+def _word_mode_changes(answers: Sequence[AnswerOption]) -> tuple[AnswerOption, ...]:
+    has_plain_yes = any(answer.effect == effects.ALLOW_ONCE for answer in answers)
+    return tuple(
+        answer._replace(mode_wording=confirmations.describe_mode_change(answer.label, has_plain_yes=has_plain_yes))
+        for answer in answers
+    )
 
 
 def _classify_answer_option(request: PendingAgentRequest, index: int) -> str:
@@ -147,7 +158,12 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
         channel=KEYS, kind="dialog", lines=dialog.lines, options=labels, effects=tuple(known)
     )
     return AgentQuestion(
-        lines, answers, request, is_from_screen=True, is_cut=dialog.cut, lacks_numbers=bool(dialog.labels)
+        lines,
+        _word_mode_changes(answers),
+        request,
+        is_from_screen=True,
+        is_cut=dialog.cut,
+        lacks_numbers=bool(dialog.labels),
     )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import ceil
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
 
 _MIN_TEXT_ROWS = 2
 """With less room for the text than this, the answers scroll with it."""
+
+
+def _strip_white_space(row: RenderedQuestionLine) -> str:
+    return "".join(row.content.plain.split())
 
 
 class AgentQuestionView(show.SanitizedTextWidget):
@@ -148,6 +153,30 @@ class AgentQuestionView(show.SanitizedTextWidget):
             self.seen_at = monotonic()
         if self._question is not None and self._seen_rows >= self.total_rows:
             self.all_seen = True
+
+    def get_seen_text(self, question: AgentQuestion) -> str:
+        """Return the beginning of a question's text that has been on the screen, without white space."""
+        if question != self._question:
+            return ""
+        seen = self._render_question_text(question, self._width)[: self._seen_rows]
+        return "".join(map(_strip_white_space, seen))
+
+    def skip_seen_text(self, seen_text: str) -> None:
+        """Scroll past the beginning that another view has shown, if that saves turning a page.
+
+        That view wrapped the text differently, so a row counts as seen only if it repeats `seen_text` exactly.
+        """
+        if self._question is None or not self.page_rows:
+            return
+        seen_rows = 0
+        for text in map(_strip_white_space, self._render_question_text(self._question, self._width)):
+            if not seen_text.startswith(text):
+                break
+            seen_text = seen_text.removeprefix(text)
+            seen_rows += 1
+        pages_left = ceil((self.total_rows - seen_rows) / self.page_rows)
+        if 0 < pages_left < ceil(self.total_rows / self.page_rows):
+            self.top = self._seen_rows = seen_rows
 
     def move_by_lines(self, lines: int) -> None:
         """Scroll down, or up for a negative number, by at most a page."""

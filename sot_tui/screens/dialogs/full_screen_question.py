@@ -34,6 +34,7 @@ class FullScreenQuestionScreen(BaseScreen[str]):
     """Shows a long question.
 
     Returns the chosen answer's key, `TERMINAL_KEY` to open the agent's terminal instead, or "" if cancelled.
+    `seen_text` is the beginning that the user need not page through again.
     """
 
     KEY_CONTEXT = KeyContext.QUESTION
@@ -45,12 +46,15 @@ class FullScreenQuestionScreen(BaseScreen[str]):
     FullScreenQuestionScreen > StatusMessageLine { height: 1; }
     """
 
-    def __init__(self, machine_state: MachineState, line: AgentListEntry, question: AgentQuestion) -> None:
+    def __init__(
+        self, machine_state: MachineState, line: AgentListEntry, question: AgentQuestion, seen_text: str = ""
+    ) -> None:
         super().__init__(machine_state)
         self._line = line
         self._question = question
         self._view = AgentQuestionView(id="whole-text")
         self._refused_at = 0.0
+        self._seen_text = seen_text
 
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="whole-head")
@@ -75,7 +79,12 @@ class FullScreenQuestionScreen(BaseScreen[str]):
         if not view.is_attached or not self.size:
             return
         ticks = self.dashboard.ticks.list_ticked_option_keys(question)
-        view.show_question(question, self.size.width, self.size.height - _OTHER_ROWS, ticks)
+        room = self.size.height - _OTHER_ROWS
+        view.show_question(question, self.size.width, room, ticks)
+        if self._seen_text:
+            view.skip_seen_text(self._seen_text)
+            self._seen_text = ""
+            view.show_question(question, self.size.width, room, ticks)
         view.mark_visible_rows_seen()
         scrolls = view.total_rows > view.page_rows
         position = f"lines {view.top + 1}–{view.top + view.page_rows} of {view.total_rows}" if scrolls else ""

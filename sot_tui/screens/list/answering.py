@@ -214,7 +214,11 @@ class QuestionAnswerer:
         if not self._screen.is_active or self._is_typing() or not self._is_selected(line.identity):
             return ""
         machine = self._machine_state.dashboard.get_machine(line)
-        return await self._screen.push_screen_and_await_result(FullScreenQuestionScreen(machine, line, question))
+        # A plan is read on from where the pane ended. A command or an edit must be judged from its beginning.
+        is_plan = question.request.body_format == "markdown"
+        seen_text = self._pane.request_view.get_seen_text(question) if is_plan else ""
+        screen = FullScreenQuestionScreen(machine, line, question, seen_text)
+        return await self._screen.push_screen_and_await_result(screen)
 
     def _select_next_agent_after_answer(
         self, line: AgentListEntry, question: AgentQuestion, answer: AnswerOption

@@ -480,3 +480,42 @@ async def test_a_tile_of_the_wall_shows_the_request():
     async with open_scene(scene) as one:
         await press(one, "w")
         assert "- lost-price" in one.screen_text()
+
+
+# -- plans ------------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    ("options", "is_confirmed"),
+    [
+        (("Yes, auto-accept edits", "No"), False),
+        (("Yes, and use auto mode", "Yes, manually approve edits", "No"), False),
+        (("Yes, and use auto mode", "Yes", "No"), True),
+        (("Yes, and bypass permissions", "No"), True),
+        (("Yes, clear context and auto-accept edits", "No"), True),
+    ],
+)
+def test_only_the_ordinary_approval_of_a_plan_changes_the_mode_unconfirmed(options, is_confirmed):
+    first = questions.question_from_request(ASKED._replace(options=options, effects=())).answers[0]
+    assert (first.needs_confirmation, first.lasting_effect_note) == (is_confirmed, "changes its permissions")
+
+
+def test_codex_plan_is_confirmed_only_if_the_context_is_cleared():
+    options = ("Yes, implement this plan", "Yes, clear context and implement")
+    answers = questions.question_from_request(ASKED._replace(options=options, effects=("mode", "mode"))).answers
+    assert [answer.needs_confirmation for answer in answers[:2]] == [False, True]
+
+
+@pytest.mark.parametrize(("steps", "presses"), [(5, 1), (45, 2), (75, 3)])
+async def test_plan_takes_one_key_for_each_page_and_no_step_is_skipped(steps, presses):
+    texts = [f"Do step{number}." for number in range(steps)]
+    lines = (*PLAN["lines"][:4], *(f"- {text}" for text in texts))
+    async with open_scene(door(**PLAN | {"lines": lines, "effects": ("mode", "mode", "deny")}), (120, 40)) as one:
+        shown = ""
+        for _ in range(presses):
+            assert sent(one) == []
+            shown += one.screen_text()
+            await press(one, "1")
+        assert sent(one) == [(1,)]
+        assert [text for text in texts if text not in shown] == []
