@@ -26,6 +26,8 @@ class AgentOrShellInFolder(NamedTuple):
     """The agent's process; 0 if it is unknown."""
     turn: TurnMark | None = None
     """The mark for a record that is made about its work now. None if no engine numbers its turns."""
+    command: str = ""
+    """What a shell runs; empty for an idle shell or an agent."""
 
 
 def find_turn_mark(occupants: Iterable[AgentOrShellInFolder], folder: str) -> TurnMark | None:

@@ -40,6 +40,8 @@ class TerminalStatus(NamedTuple):
     """The program is a shell waiting for a command."""
     viewed: bool = False
     """The user has viewed the terminal since the main turn's last report."""
+    command: str = ""
+    """The command line of a shell's job: the one in the foreground, else one that is suspended or in the background."""
 
 
 NO_TERMINAL_STATUS = TerminalStatus()

@@ -361,7 +361,7 @@ def _make_names_unique_with_suffixes(name: str, agents: list[AgentView]) -> dict
         row = agent.row
         session = agent.session
         if row:
-            return row.id
+            return row.id.rpartition(".")[0] if row.beside else row.id  # the ids of side shells all end alike
         if session is None:
             return ""
         # Claude Code gets a new session id on /clear but keeps its pid. Threads of one server share a pid.

@@ -23,6 +23,8 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
         row = agent.row
         state = agent.status(now).state
         at_prompt = state is State.SHELL and row is not None and not row.foreground_program
+        command = row.shell_command if row and (row.beside or state is State.SHELL) else ""
+        at_rest = state in _AT_REST or at_prompt or has_ended_with_question(agent, now)
         folder = agent.work_folder
         if row is not None and folder == agent.root:
             folder = row.root
@@ -34,7 +36,8 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
                     agent.address,
                     row.id if row else "",
                     in_turn=agent.status(now).is_mid_turn,
-                    at_rest=state in _AT_REST or at_prompt or has_ended_with_question(agent, now),
+                    at_rest=at_rest and not command,
+                    command=command,
                     pid=agent.session.pid if agent.session else 0,
                     turn=mark_present(fleet, agent, now) if agent.id in fleet.turns else None,
                 )

@@ -7,6 +7,7 @@ by their phases. They and the rest are sorted by project, so that entries do not
 from __future__ import annotations
 
 import os
+import re
 from collections import Counter
 from enum import IntEnum
 from operator import attrgetter
@@ -204,10 +205,22 @@ class AgentListEntry(NamedTuple):
         return os.path.basename(without_suffix) == self.project.name and bool(self.label.agent or self.agent.row)
 
     @property
+    def command_as_title(self) -> str:
+        """The command under which a busy shell is listed. Empty for a shell that the user has named."""
+        row = self.agent.row
+        if row is None or not row.shell_command or self.label.title or self.label.agent:
+            return ""
+        return row.shell_command if row.beside or self.is_named_after_project else ""
+
+    @property
     def title(self) -> str:
         """The entry's title, which leaves out its project."""
         if self.label.title:
             return self.label.title
+        if self.command_as_title:
+            return self.command_as_title
+        if self.agent.row and self.agent.row.beside:
+            return re.sub(r"~[^/]*$", "", self.short_name)  # only two idle shells need telling apart
         # The list already names the project, so an agent with the same name is called by its program.
         if self.is_named_after_project and self.program_is_agent:
             return self.program
@@ -225,8 +238,8 @@ class AgentListEntry(NamedTuple):
     def caption(self) -> str:
         """How a dialog or a message refers to the agent: `“Rate limiter”`, `Codex in shop` or `shop/search`."""
         machine = f" on {self.project.machine}" if self.project.machine else ""
-        if self.label.title:
-            return quote_title(self.label.title) + machine
+        if self.label.title or self.command_as_title:
+            return quote_title(self.title) + machine
         name = self.name.removesuffix(f"@{self.project.machine}")
         return f"{self.program} in {name}{machine}" if self.is_named_after_project else self.name
 

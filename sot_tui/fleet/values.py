@@ -194,6 +194,8 @@ class RowSnapshot(NamedTuple):
     """Such an agent was seen in a turn that mail did not begin, so no earlier ending counts."""
     is_shared: bool = False
     """As in `Row`."""
+    shell_command: str = ""
+    """What a shell runs, also in its background, such as `npm run dev`. It may hold secrets, so it is never pushed."""
 
     @property
     def run_stamp(self) -> float:

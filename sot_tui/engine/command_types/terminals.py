@@ -120,7 +120,7 @@ class CreateRow(
 class OpenShell(
     UsesCallerEnvironment, Command[StartRowResult], name="open_shell", access=WRITES, if_refused="nothing was started"
 ):
-    """Start a shell in an agent's folder, or return the shell that is already open there."""
+    """Start a shell in an agent's folder, or return one that is at its prompt there."""
 
     beside: str
     """The id of the agent's row; for a session without a row, its absolute folder."""

@@ -26,8 +26,9 @@ from sot_tui.engine.prompts.prompt_intake import send_first_task
 from sot_tui.engine.terminals import launch, new_row, sharing, start_checks
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell, environment_origin
 from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
-from sot_tui.engine.terminals.row import FINAL_PHASES, NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.engine.terminals.side_shells import can_take_command
 from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings, start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
@@ -101,7 +102,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
 
 @command_handler(command_types.OpenShell, log=EventTopic.ROW)
 async def _open_shell(context: CommandContext, command: command_types.OpenShell) -> StartRowResult:
-    """Open a shell beside an agent or in a folder, or return the shell that is already open there.
+    """Open a shell beside an agent or in a folder, or return one that is at its prompt there.
 
     `command.beside` is a terminal's key or an absolute path. If the agent works in a folder below its project's root,
     the shell starts there.
@@ -122,7 +123,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
                 succeeded=False, message="that agent is gone; no shell was opened", code="unknown_workspace"
             )
         for existing in rows.list_rows():
-            if existing.beside == wanted.beside and existing.phase not in {*FINAL_PHASES, TerminalPhase.ENDING}:
+            if existing.beside == wanted.beside and await can_take_command(rows.screens, existing):
                 return StartRowResult(succeeded=True, message="", row=existing.id)
         shell = await rows.create_terminal(replace(wanted, caller_pid=command.caller_pid, size=command.size))
     if isinstance(shell, TerminalRequestRefused):

@@ -21,6 +21,7 @@ from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, Termin
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.terminals.row import RUNNING_PHASES, Row, TerminalPhase
+from sot_tui.engine.terminals.side_shells import name_running_command
 from sot_tui.engine.turns.outcomes import TurnOutcomes
 from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot
@@ -199,6 +200,7 @@ class TerminalStateTracker:
             report=report,
             screen_report=run.screen,
             foreground_agent=runs,
+            shell_command="" if is_agent or row.command else name_running_command(run.signs),
         )
 
     def _start_tracking_terminal(self, row_id: str, capsule: CapsuleClient) -> None:
@@ -282,10 +284,11 @@ class TerminalStateTracker:
             if report.is_blocked or report.source != REPORT:
                 run.urgent.set()
         run.definition = definition or ANY_AGENT
+        is_new_command = signs.command != run.signs.command
         run.signs = signs
         if run.outcomes and report.state:
             run.outcomes.observe_signal(report, self._home.clock.now())
-        if is_new_state or (report, running) != (run.report, run.running):
+        if is_new_state or is_new_command or (report, running) != (run.report, run.running):
             if running != run.running:
                 run.since = signs.since
             run.report = report

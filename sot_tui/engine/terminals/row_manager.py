@@ -16,7 +16,7 @@ from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
 from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
-from sot_tui.engine.terminals import row_handles, start_checks
+from sot_tui.engine.terminals import row_handles, side_shells, start_checks
 from sot_tui.engine.terminals.capsule import capsule_start
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_manager import CapsuleManager
@@ -223,6 +223,9 @@ class RowManager:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"capsule workspace could not be safely deleted: {stop_error}"
                 )
+            refused = await self._link_busy_shells_to_folder(row)
+            if refused:
+                return refused
             if not row.beside:  # a side shell has no address
                 registry_error = await self._blocking(
                     lambda: row_handles.remove_terminal_registry_entries(self._home, self.engine_info.host, row)
@@ -240,11 +243,11 @@ class RowManager:
         if managed.monitor_task:
             managed.monitor_task.cancel()
         self._table.notify_listeners("destroyed", row)
-        await self._close_side_shells(row.id)
+        await self._close_idle_shells(row.id)
         return row
 
     async def stop_agent(self, key: str, reason: str, *, keeps_shells: bool = False) -> Row | TerminalRequestRefused:
-        """Stop an agent but keep its terminal in the list."""
+        """Stop an agent but keep its terminal in the list. Its busy shells always keep running."""
         managed = self._table.find(key)
         if managed is None:
             return build_unknown_terminal_refusal(key)
@@ -255,13 +258,22 @@ class RowManager:
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
         if not keeps_shells:
-            await self._close_side_shells(managed.row.id)
+            await self._close_idle_shells(managed.row.id)
         return managed.row
 
-    async def _close_side_shells(self, beside: str) -> None:
+    async def _close_idle_shells(self, beside: str) -> None:
         for shell in self.list_rows():
-            if shell.beside == beside:
+            if shell.beside == beside and not await side_shells.may_be_busy(self.screens, shell):
                 await self.stop_and_remove_terminal(shell.id)
+
+    async def _link_busy_shells_to_folder(self, agent: Row) -> TerminalRequestRefused | None:
+        """Let an agent's busy shells outlive its terminal. The monitor closes a shell whose agent is gone."""
+        for shell in self.list_rows():
+            if shell.beside == agent.id and await side_shells.may_be_busy(self.screens, shell):
+                refused = await self.change_launch_settings(shell.id, beside=agent.cwd)
+                if refused and self.find_terminal(shell.id):
+                    return refused
+        return None
 
     async def change_launch_settings(self, key: str, **changes: Any) -> TerminalRequestRefused | None:
         """Change and save the settings that an agent uses at its next start."""

@@ -88,6 +88,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         return any(word.startswith(term.text) for word in states)
     names = (
         entry.label.name_and_title,
+        entry.command_as_title,
         entry.label.kind_and_location,
         entry.label.agent,
         agent.mention if agent.is_registered else "",

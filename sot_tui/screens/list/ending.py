@@ -43,6 +43,7 @@ class _AgentToEnd(NamedTuple):
     machine: MachineState
     entry: AgentListEntry
     terminal: RowSnapshot | None
+    shells: tuple[RowSnapshot, ...]
 
     @property
     def is_running(self) -> bool:
@@ -61,21 +62,35 @@ class _AgentToEnd(NamedTuple):
         return git if is_ours else None
 
     @property
-    def has_shell_open_beside_agent(self) -> bool:
-        terminal = self.terminal
-        return terminal is not None and any(other.beside == terminal.id for other in self.machine.fleet.rows.values())
+    def busy_shells(self) -> list[RowSnapshot]:
+        """The shells that outlive the agent. An older engine reports no command, and closes them all."""
+        return [shell for shell in self.shells if shell.shell_command]
+
+    @property
+    def closing_shells(self) -> str:
+        """Names the shells that close with the agent, such as "its shell"; empty if none does."""
+        count = len(self.shells) - len(self.busy_shells)
+        if not count:
+            return ""
+        noun = "shells" if count > 1 else "shell"
+        programs = [shell.foreground_program for shell in self.shells if not shell.shell_command]
+        if any(programs):
+            return f"its {noun} with {', '.join(filter(None, programs))}"
+        return f"its idle {noun}" if self.busy_shells else f"its {noun}"
 
     @property
     def has_nothing_to_lose(self) -> bool:
         """Whether the agent has ended and leaves only its conversation, so that removing it needs no confirmation."""
         agent = self.entry.agent
-        has_more = self.own_worktree or self.has_shell_open_beside_agent or agent.queue.prompts or agent.mail.unread
+        has_more = self.own_worktree or self.shells or agent.queue.prompts or agent.mail.unread
         return bool(self.terminal and self.terminal.is_agent) and not (self.is_running or self.entry.why or has_more)
 
 
 def _build_agent_to_end(dashboard: DashboardState, entry: AgentListEntry) -> _AgentToEnd:
     machine = dashboard.get_machine(entry)
-    return _AgentToEnd(machine, entry, entry.agent.row)
+    terminal = entry.agent.row
+    shells = tuple(row for row in machine.fleet.rows.values() if terminal and row.beside == terminal.id)
+    return _AgentToEnd(machine, entry, terminal, shells)
 
 
 async def end_agents(
@@ -127,9 +142,7 @@ async def end_agents(
 
 async def _plan_discard(agent: _AgentToEnd, git: GitStatus) -> DiscardPreview:
     """Ask what discarding would do. An older engine cannot tell, but still refuses to lose anything."""
-    terminal = agent.terminal
-    rows = agent.machine.fleet.rows.values()
-    ending = tuple(row.id for row in rows if terminal and terminal.id in {row.id, row.beside})
+    ending = tuple(row.id for row in (agent.terminal, *agent.shells) if row)
     return await agent.machine.client.run_command(PlanDiscard(git.top, agent.entry.agent.address, ending))
 
 
@@ -149,12 +162,21 @@ async def _discard_work(machine_state: MachineState, agent: _AgentToEnd, command
     outcome = await _end_agent(agent, remove=True)
     if outcome.succeeded:
         machine_state.dashboard.marked.discard(agent.entry.identity)
+        await _end_confirmed_shells(agent)
         outcome = await agent.machine.client.run_command(command)
         if not outcome.succeeded:
             outcome = CommandOutcome.failure(f"Removed {name}, but its worktree stays: {outcome.message}")
         if agent.entry.machine:  # the message names a command to run there
             outcome = CommandOutcome(outcome.succeeded, f"On {agent.entry.machine}: {outcome.message}")
     machine_state.show_command_result(outcome)
+
+
+async def _end_confirmed_shells(agent: _AgentToEnd) -> None:
+    """End the busy shells that the dialog named. One that runs something else by now stays, and keeps the worktree."""
+    for named in agent.busy_shells:
+        current = agent.machine.fleet.rows.get(named.id)
+        if current and current.shell_command in {"", named.shell_command}:
+            await agent.machine.client.run_command(StopAgentTerminal(named.id, remove=True))
 
 
 async def _end_agents_and_show_result(
@@ -177,7 +199,7 @@ async def _end_agents_and_show_result(
     done = f"Removed {subject}" if remove else f"Ended {subject}"
     if errors:
         machine_state.show_error(". ".join([done, *errors] if ended else errors))
-    elif remove:
+    elif remove or len(shells) == len(agents):  # a side shell leaves the list when it ends
         machine_state.show_success(done)
     else:
         which = "one" if len(ended) > 1 else "it"
@@ -202,18 +224,20 @@ def _describe_ending_one_agent(agent: _AgentToEnd, discard: DiscardPreview | Non
     """
     facts = [("Now", agent.describe_state())]
     if agent.terminal and agent.is_running:
-        program = spell_agent_kind(get_terminal_program_name(agent.terminal))
-        shell = ", including its shell" if agent.has_shell_open_beside_agent else ""
-        facts.append(("End", f"Stops {program} and all it started{shell}. You can run it again."))
+        program = agent.terminal.shell_command or spell_agent_kind(get_terminal_program_name(agent.terminal))
+        shell = f", including {agent.closing_shells}" if agent.closing_shells else ""
+        afterwards = "The shell closes." if agent.terminal.beside else "You can run it again."
+        facts.append(("End", f"Stops {program} and all it started{shell}. {afterwards}"))
     if not agent.terminal:
         detail = " until it joins again"
-    elif agent.has_shell_open_beside_agent and not agent.is_running:
-        detail = ", and closes its shell"
+    elif agent.closing_shells and not agent.is_running:
+        detail = f", and closes {agent.closing_shells}"
     else:
         detail = ""
     takes = "Ends it and takes" if discard and agent.is_running else "Takes"
     kept = "Unless you discard," if discard and not discard.blocker else "Nothing is deleted:"
     facts.append(("Remove", f"{takes} it off the list{detail}."))
+    facts += _describe_busy_shells([agent], can_discard=discard is not None and not discard.blocker)
     if discard:
         facts += _describe_discarding(discard)
     facts.append(("On disk", f"{kept} {_describe_files_kept_on_disk(agent)}."))
@@ -233,10 +257,12 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     if running:
         which = "them and all they" if running == len(agents) else f"the {running} still running and all they"
         facts.append(("End", f"Stops {which} started. You can run them again."))
-    has_shells = any(agent.has_shell_open_beside_agent for agent in agents)
-    shells = ", and closes the shells beside them" if has_shells else ""
+    has_shells = any(agent.closing_shells for agent in agents)
+    kept_shells = _describe_busy_shells(agents)
+    shells = f", and closes the {'idle ' if kept_shells else ''}shells beside them" if has_shells else ""
     facts += [
         ("Remove", f"Takes them off the list{shells}."),
+        *kept_shells,
         ("On disk", "Nothing is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),
         *_describe_queued_prompts(agents),
     ]
@@ -250,6 +276,18 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
         label = "Agents" if number == 0 else ""
         facts.append((label, f"{agent.entry.caption} ({', '.join(filter(None, details))})"))
     return facts
+
+
+def _describe_busy_shells(agents: Sequence[_AgentToEnd], *, can_discard: bool = False) -> list[tuple[str, str]]:
+    """Return a line for each busy shell beside these agents, unless the user has marked that shell too."""
+    marked = {(agent.entry.machine, agent.terminal.id) for agent in agents if agent.terminal}
+    fate = "keeps running, but Discard ends it" if can_discard else "keeps running"
+    return [
+        ("Shell", f"“{shell.shell_command}” {fate}.")
+        for agent in agents
+        for shell in agent.busy_shells
+        if (agent.entry.machine, shell.id) not in marked
+    ]
 
 
 def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:

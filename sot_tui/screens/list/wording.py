@@ -113,6 +113,18 @@ def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answ
     return f"Answered · {text}" if answered else text
 
 
+def _describe_shell(line: AgentListEntry) -> str:
+    row = line.agent.row
+    if row is None or row.phase not in ACTIVE_PHASES:
+        return ""
+    command = row.shell_command or row.foreground_program
+    if not command:
+        return ""
+    if not row.foreground_program:  # the job may also be suspended
+        return "In the background" if line.command_as_title else f"In the background: {command}"
+    return "Running" if line.command_as_title else f"Running {command}"
+
+
 def _describe_ended_terminal(row: RowSnapshot | None) -> str:
     if row is None:
         return ""
@@ -148,10 +160,7 @@ def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     elif state is State.ENDED:
         text = _describe_ended_terminal(agent.row)
     elif state is State.SHELL:
-        row = agent.row
-        text = (
-            f"Running {row.foreground_program}" if row and row.foreground_program and row.phase in ACTIVE_PHASES else ""
-        )
+        text = _describe_shell(line)
     elif state is State.STALE:
         unread = agent.mail.unread
         text = f"Offline, {pluralize(unread, 'unread message')}" if unread else ""

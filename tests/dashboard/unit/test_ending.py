@@ -94,3 +94,25 @@ async def test_discard_is_not_offered_for_a_shared_or_blocked_worktree():
     scene.answers[commands.PlanDiscard] = commands.DiscardPreview(blocker="another agent works there")
     await end(window, TAX)
     assert [dialog._offers_discard for dialog in window.screen.dialogs] == [True, False, False, False, False]
+
+
+@pytest.mark.parametrize(
+    ("choice", "command_by_then", "ended"),
+    [
+        (1, "npm run dev", [TAX]),
+        (2, "npm run dev", [TAX]),
+        (DISCARD, "npm run dev", [TAX, "side"]),
+        (DISCARD, "vi", [TAX]),
+    ],
+)
+async def test_only_discarding_ends_a_busy_shell_and_only_the_command_that_was_named(choice, command_by_then, ended):
+    def run_in_shell(command):
+        shell = SHELL._replace(root=find_folder("tax"), beside=TAX, foreground_program="x", shell_command=command)
+        change(window.scene, rows={**window.scene.fleet.rows, "side": shell})
+
+    window = Window(tasks("tax"))
+    run_in_shell("npm run dev")
+    assert window.entry("side").title == "npm run dev"
+    window.screen.while_open = lambda: run_in_shell(command_by_then)
+    assert await end(window, TAX, choice=choice) == ended
+    assert ("Shell", "“npm run dev” keeps running, but Discard ends it.") in window.screen.dialogs[0]._lines

@@ -2,7 +2,10 @@
 
 import asyncio
 
+import pytest
+
 from sot_tui.engine.client import CreateRow, OpenShell, ResumeRow, StopAgentTerminal
+from sot_tui.fleet.occupants import list_agent_folders_and_activity
 from tests.support.polling import eventually
 from tests.terminals.rows.real_rows import start_row_manager
 from tests.terminals.rows.test_row_commands import SHELL, ended_rows, engine_on, project, started
@@ -52,3 +55,26 @@ async def test_shell_leaves_a_plain_folder_free_and_is_removed_on_exit(comm_home
         await engine.run_command(StopAgentTerminal(row, remove=False))
         await engine.run_command(ResumeRow(row, (60, 15)))
         assert await size(engine, row) == (60, 15)
+
+
+@pytest.mark.parametrize("typed", ["sleep 600", "(sleep 600; true)", "true | sleep 600", "sleep 600 &"])
+async def test_busy_shell_is_named_and_outlives_its_agent(comm_home, monkeypatch, typed):
+    monkeypatch.setenv("SHELL", "/bin/sh")
+    folder = project(comm_home)
+    async with engine_on(comm_home) as engine:
+        row = await started(engine, folder)
+        busy = (await engine.run_command(OpenShell(row))).row
+        await size(engine, busy)
+        await engine.rows.screens.type_input(busy, f"{typed}\n".encode(), enter=False)
+        await eventually(lambda: busy in engine.fleet.rows and engine.fleet.rows[busy].shell_command == "sleep 600")
+        occupants = list_agent_folders_and_activity(engine.fleet, 0, {})
+        assert [occupant.at_rest for occupant in occupants if occupant.row == busy] == [False]
+        second, third = [(await engine.run_command(OpenShell(row))).row for _ in range(2)]
+        assert (second == busy, third) == (typed.endswith("&"), second)
+        await eventually(lambda: second in engine.fleet.rows and engine.fleet.rows[second].foreground_program == "")
+        await engine.run_command(StopAgentTerminal(row, remove=False))
+        assert {left.id for left in engine.rows.list_rows()} == {row, busy}
+        await engine.run_command(StopAgentTerminal(row, remove=True))
+        assert [(left.id, left.beside) for left in engine.rows.list_rows()] == [(busy, str(folder))]
+        await engine.rows.screens.type_input(busy, b"kill $!\n" if second == busy else b"\x03", enter=False)
+        await eventually(lambda: not engine.fleet.rows[busy].shell_command)

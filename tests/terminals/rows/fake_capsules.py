@@ -16,6 +16,7 @@ from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.engine.terminals.row_manager import RowManager
 from sot_tui.engine.terminals.row_monitor import RowMonitor
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from tests.support.fake_system import JumpingClock
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.simulated_engine import run_inline
@@ -93,6 +94,11 @@ class FakeCapsule:
         if self.error:
             raise self.error
         return CapsuleStatus(self.pid, self.request.folder, self.request.run, "ready", 1, 80, 24, "", "")
+
+    async def fetch_screen_snapshot(self):
+        if self.error:
+            raise self.error
+        return TerminalSnapshot(screen=None, phase="ready", lag=0, synchronizing=False)
 
     async def request_agent_stop(self, reason):
         if self.obeys:

@@ -16,6 +16,7 @@ from sot_tui.engine.client import CreateRow, SetPromptQueuePaused, StartRowResul
 from sot_tui.engine.command_types.terminals import ListFolders, OpenShell, ResumeRow, StopAgentTerminal
 from sot_tui.engine.commands import HANDLERS
 from sot_tui.engine.terminals import commands as row_commands, row_handles
+from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_start import CapsuleStartFailure
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.row import TerminalPhase as Phase
@@ -442,3 +443,13 @@ async def test_form_is_told_if_the_disk_of_the_folders_hangs(bench):
     context.origin = SimpleNamespace(machine="")
     context.in_thread = lambda _: asyncio.Event().wait()
     assert "could not be listed" in (await context.handle(ListFolders("/"))).error
+
+
+async def test_shell_that_does_not_answer_is_not_closed_with_its_agent(bench):
+    await bench.create()
+    agent = bench.row
+    shell = await bench.create(beside=agent.id)
+    shell.error = CapsuleUnreachable("silent")
+    await bench.rows.stop_and_remove_terminal(agent.id)
+    assert shell.is_alive
+    assert [row.beside for row in bench.rows.list_rows()] == [agent.cwd]

@@ -15,6 +15,7 @@ from sot_tui.agents import catalog, terminal_status
 from sot_tui.agents.report import NAME_LIMIT
 from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
+from sot_tui.engine.terminals.capsule import shell_jobs
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -95,7 +96,7 @@ class ForegroundJobTracker:
             pause: float | None = None
             if self._had_activity:
                 pause = self._foreground_poll_delay
-            elif self._job != self._child.pid or self._wrapped[1]:
+            elif self._job != self._child.pid or self._wrapped[1] or self._running.command:
                 pause = JOB_POLL_SECS
             if self._running.at_prompt:
                 self._job_status[self._job] = NO_TERMINAL_STATUS
@@ -115,6 +116,9 @@ class ForegroundJobTracker:
         if job <= 0:
             return
         argv = processes.read_arguments_or_process_name(job) or (self._argv if job == self._child.pid else ())
+        if job != self._child.pid and (not argv or catalog.is_interactive_shell(argv)):
+            # A pipeline's first program may have exited, and a subshell has the arguments of its shell.
+            argv = shell_jobs.find_job_arguments(self._child.pid, job) or argv
         if job != self._job:
             # A report just before a job starts belongs to that job, as in `printf …; command`.
             inherited = self._job_status.pop(self._job) if self._running.at_prompt else NO_TERMINAL_STATUS
@@ -130,6 +134,11 @@ class ForegroundJobTracker:
         at_prompt = catalog.is_interactive_shell(argv)
         if (program, at_prompt) != (self._running.program, self._running.at_prompt):
             self._running = NO_TERMINAL_STATUS._replace(program=program, at_prompt=at_prompt, since=self._clock.now())
+        if at_prompt:
+            argv = shell_jobs.find_job_arguments(self._child.pid)
+        elif job == self._child.pid:
+            argv = ()  # the terminal's own program is not a job
+        self._running = self._running._replace(command=shell_jobs.format_command(argv))
 
     def _recompute_foreground_status(self) -> None:
         status = self._job_status[self._job]
@@ -137,7 +146,9 @@ class ForegroundJobTracker:
         self.signs = (
             running
             if running.at_prompt
-            else status._replace(program=running.program, since=max(status.since, running.since))
+            else status._replace(
+                program=running.program, command=running.command, since=max(status.since, running.since)
+            )
         )
 
 
