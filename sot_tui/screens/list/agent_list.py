@@ -70,7 +70,10 @@ class AgentList(LineList):
         self._sort_keys = {key: line.sort_key for key, line in self._lines.items()}
         self._sort_keys |= held_places
         # The order and the columns are rebuilt only if a sort key or something that they depend on has changed.
-        names = [(line.label, line.project, line.follows, line.mark.pinned, has_size(line)) for line in lines.values()]
+        names = [
+            (line.label, line.command_as_title, line.project, line.follows, line.mark.pinned, has_size(line))
+            for line in lines.values()
+        ]
         has_changed = previous != self._sort_keys or names != self._names
         if has_changed:
             order = sorted(self._sort_keys, key=self._sort_keys.__getitem__)
@@ -80,18 +83,25 @@ class AgentList(LineList):
             self._ordered = [AgentListRow(ListRowKind.LINE, self._sort_keys[key].section, key) for key in order]
             self._update_titles()
         self._arranger.uncounted = self._machine_state.fleet.operator
-        was_held = self._arranger.held
+        was_held = (self._arranger.held, self._arranger.settled)
         self._arranger.held = self._find_entries_held_in_old_section()
+        self._arranger.settled = frozenset(
+            key
+            for key, place in held_places.items()
+            if place.section is AgentListSection.NEEDS and lines[key].sort_key.section is not AgentListSection.NEEDS
+        )
+        has_changed |= was_held != (self._arranger.held, self._arranger.settled)
         old_positions = self._layout_snapshot
         self.set_line_keys([slot.key for slot in self._ordered], first)
-        if has_changed or was_held != self._arranger.held or self._measure_multi_row_entries() != self._heights:
+        if has_changed or self._measure_multi_row_entries() != self._heights:
             self._scroll_to_selection()
             self._remember_previous_line_positions(old_positions)
             self.repaint()
 
     def _update_titles(self) -> None:
-        projects = titles.name_projects(self._machine_state.dashboard.all_agents.entries.values())
-        self._titles = titles.build_titles([(slot.section, self._lines[slot.key]) for slot in self._ordered], projects)
+        everyone = self._machine_state.dashboard.all_agents.entries.values()
+        listed = [(slot.section, self._lines[slot.key]) for slot in self._ordered]
+        self._titles = titles.build_titles(listed, titles.name_projects(everyone), titles.name_vendors(everyone))
         self._columns_by_width = {}
 
     def _get_columns(self, key: str, width: int) -> entry_rows.Columns:
@@ -141,7 +151,7 @@ class AgentList(LineList):
     def _hold_among_needs(self, key: str, place: SortKey) -> bool:
         """Return whether the selected entry keeps its place among the needs, and note when its need has ended.
 
-        It stays for a moment, so that the next key still goes to the need below. After that, the heading would lie.
+        It stays for a moment, so that the next key still goes to the need below.
         """
         settled = self._settled
         self._settled = None
@@ -207,7 +217,8 @@ class AgentList(LineList):
         heights = {}
         for key, line in self._lines.items():
             text = self._texts.get(self._machine_state.dashboard.get_machine(line), line)
-            height = entry_rows.count_rows_needed_for_entry(line, text, self._get_columns(key, width))
+            entry = entry_rows.EntryAppearance(line, text, self._titles[key], self._get_columns(key, width))
+            height = entry_rows.count_rows_needed_for_entry(entry)
             if height > 1:
                 heights[key] = height
         return heights

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 SCROLLED_ROWS = 3
 """The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""
+_SETTLED = "dealt with"
 MAX_SUMMARY_ROWS = 3
 """The maximum number of rows for a need's summary."""
 
@@ -101,6 +102,8 @@ class AgentListRowArranger:
         """The key of the user's own entry, which is not counted as an agent."""
         self.held: frozenset[str] = frozenset()
         """The keys of the entries that stay in their old section while the user marks agents."""
+        self.settled: frozenset[str] = frozenset()
+        """The keys of the entries that keep their places among the needs, although they no longer need the user."""
 
     def arrange_rows(self, entries: Sequence[AgentListRow], height: int, selected: str | None) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
@@ -127,6 +130,8 @@ class AgentListRowArranger:
         for section, group in groupby(entries, attrgetter("section")):
             members = list(group)
             text = "Needs you" if section is AgentListSection.NEEDS else section.label.capitalize()
+            if self.settled.issuperset(entry.key for entry in members):
+                text = _SETTLED.capitalize()
             held = len(self.held.intersection(entry.key for entry in members))
             if held:
                 text += f" · {held} held while you mark"
@@ -166,6 +171,8 @@ class AgentListRowArranger:
             label = section.label
             if section is AgentListSection.NEEDS:
                 label = "needs you" if count == 1 else "need you"
+                if self.settled.issuperset(row.key for row in hidden if row.key and row.section is section):
+                    label = _SETTLED
             parts.append(f"{count} {more}{label}")
         nearest = next((row.key for row in hidden if row.key), "")
         return AgentListRow(

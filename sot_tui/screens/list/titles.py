@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 
 _MAX_DEPTH = 3
+_MAX_VENDOR_CELLS = 10
 _MAX_WORD_LENGTH = 12
 """A longer word counts as several, so that a difference at its end can be shown."""
 
@@ -38,6 +39,8 @@ class LineTitle(NamedTuple):
     """The pin, and what distinguishes this line from another with the same title."""
     project: str = ""
     """Empty if the list has only one project."""
+    vendor: str = ""
+    """Which agent it is, such as `Codex`. Empty if all are of one kind, or if the title says it."""
 
     @property
     def width(self) -> int:
@@ -117,8 +120,20 @@ def name_projects(lines: Iterable[AgentListEntry]) -> dict[Project, str]:
     return names
 
 
+def name_vendors(lines: Iterable[AgentListEntry]) -> dict[str, str]:
+    """Return a name of equal width for each kind of agent, such as `Claude`. Empty if there is only one."""
+    kinds = {line.label.agent: line.label.kind for line in lines if line.label.agent}
+    if len(kinds) < 2:
+        return {}
+    names = shorten_titles({key: re.sub(r" (Code|CLI)$", "", kind) for key, kind in kinds.items()}, _MAX_VENDOR_CELLS)
+    widest = max(map(show.cell_width, names.values()))
+    return {key: show.fit_to_width(name, widest) for key, name in names.items()}
+
+
 def build_titles(
-    lines: Sequence[tuple[AgentListSection, AgentListEntry]], projects: Mapping[Project, str]
+    lines: Sequence[tuple[AgentListSection, AgentListEntry]],
+    projects: Mapping[Project, str],
+    vendors: Mapping[str, str] | None = None,
 ) -> dict[str, LineTitle]:
     """Return the titles of these lines, which are in list order, by identity."""
     texts = {line.identity: show.sanitize(line.title) for _, line in lines}
@@ -147,7 +162,9 @@ def build_titles(
                 suffix += " *"
             repeats_project = bool(name) and line.title == line.project.name
             own_parts = ("",) if repeats_project else parts[texts[line.identity]]
-            titles[line.identity] = LineTitle(own_parts, prefix, suffix, name)
+            names_vendor = line.title == line.label.kind or f"({line.label.kind})" in suffix
+            vendor = vendors.get(line.label.agent, "") if vendors and not names_vendor else ""
+            titles[line.identity] = LineTitle(own_parts, prefix, suffix, name, vendor)
             ancestors.append(line.folder)
     return titles
 
@@ -169,7 +186,7 @@ def _split_words(text: str) -> list[str]:
     return re.findall(rf"[{gapless}]|[^\s/_{gapless}-]{{1,{_MAX_WORD_LENGTH}}}[\s/_-]*|[\s/_-]+", text)
 
 
-@lru_cache(2)  # for the list and the rail, whose lines change their order far more often than their titles
+@lru_cache(4)  # lines change their order far more often than their titles
 def _split_where_they_differ(titles: frozenset[str]) -> dict[str, tuple[str, ...]]:
     """Split each title before every word at which it parts from another title with the same beginning."""
     starts = {}

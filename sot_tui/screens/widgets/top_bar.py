@@ -73,6 +73,11 @@ def _format_counts(agents: overview.AgentListSnapshot, width: int) -> list[tuple
     return counts
 
 
+def _has_needs_section(agents: overview.AgentListSnapshot) -> bool:
+    first = next(iter(agents.entries.values()), None)
+    return first is not None and first.sort_key.section is AgentListSection.NEEDS
+
+
 @cache_last_result
 def _list_lines_of_only_project(agents: overview.AgentListSnapshot) -> list[overview.AgentListEntry]:
     """Return the agents' lines, or none if the list has several projects."""
@@ -164,7 +169,10 @@ class TopBar(show.ClickableButtonLine):
         unsent = dashboard.drafts.list_unsent()
         mail = sum(machine.unopened_message_count for machine in dashboard.machines.values())
         counts = _format_counts(dashboard.all_agents, self.app.size.width // 2)
-        parts = [*counts] or [(outage.format_no_waiting_agents_text(machine_state), "$faint", "app.show('needs')")]
+        parts = [*counts]
+        # The user's own messages are listed among the needs, but have a count of their own.
+        if not counts and not _has_needs_section(dashboard.all_agents):
+            parts.append((outage.format_no_waiting_agents_text(machine_state), "$faint", "app.show('needs')"))
         # The bar must not say that nobody waits while agents are still being read, or cannot be read.
         is_reading_machines = dashboard.is_loading_machines and not counts
         if fleet.registry.status is RegistryReadStatus.NOT_YET or is_reading_machines:

@@ -16,7 +16,7 @@ from sot_tui.screens import show
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.list.titles import LineTitle, _split_where_they_differ
 from sot_tui.screens.results.exchanges import read_first_and_last_exchange
-from tests.support.screens.fleets import NOW
+from tests.support.screens.fleets import NOW, unread_summary
 from tests.support.screens.night import TASKS, Night, open_night
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -48,7 +48,9 @@ async def test_each_line_has_30_distinguishing_characters_at_120_columns(spread)
         titles = [re.split(r"  | passed", line)[0] for line in lines]
         whole = [text for _, text, *_ in TASKS]
         assert len(set(titles)) == 20
-        assert [title for title in titles if len(title) < 30 and title not in whole] == []
+        # A space before the ellipsis is dropped, and from the middle of a title only whole words are.
+        shortened = [title for title in titles if title not in whole]
+        assert [title for title in shortened if len(title) < (25 if "…" in title[:-1] else 29)] == []
         assert {"refund.py", "stock.py", "1482", "1519"} <= set(re.findall(r"[\w.]+", " ".join(titles)))
         assert "└ E-mail" in next(below for above, below in zip(rows, rows[1:]) if "Let coupons" in above)  # noqa: B905, RUF007
         assert not re.search("Claude|wt/|shop/(?!cart.py|issues|…)", "\n".join(rows))
@@ -108,7 +110,7 @@ async def test_seen_but_unmerged_work_stays_above_the_working_agents():
     agents = {key: one._replace(is_done=False, state=None) for key, one in night.fleet.registry_entries.items()}
     night.show(night.fleet._replace(registry_entries=agents))
     async with open_scene(night) as opened:
-        assert [row.split()[0] for row in rows_of(opened)[:3]] == ["To", "▌✓", "Working"]
+        assert [row.split()[0] for row in rows_of(opened)[:4]] == ["To", "▌✓", "▌", "Working"]
         git = {folder: one._replace(can_merge=False, is_merged=True) for folder, one in night.fleet.git.items()}
         night.show(night.fleet._replace(git=git))
         opened.lines.allow_immediate_reordering()
@@ -186,3 +188,46 @@ async def test_no_dialog_asks_about_an_ended_agent_if_nothing_can_be_lost(key, c
     async with open_scene({"api": "-"}) as opened:
         await press(opened, key)
         await opened.until(lambda: opened.engine.commands_of_type(command))
+
+
+def mix_vendors(night):
+    sessions = enumerate(night.fleet.sessions.items())
+    mixed = {key: session._replace(agent="codex") if at % 2 else session for at, (key, session) in sessions}
+    night.show(night.fleet._replace(sessions=mixed))
+    return night
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 40), (200, 60)])
+async def test_list_has_each_age_vendor_and_size_at_every_width(size):
+    async with open_scene(mix_vendors(Night(TASKS[2:6])), size) as opened:
+        text = "\n".join(rows_of(opened))
+        assert [len(re.findall(fact, text)) for fact in (r" \dh ", r"\+\d+", "Claude", "Codex")] == [4, 4, 2, 2]
+
+
+async def test_crowded_list_keeps_the_age_and_vendor_of_each_need():
+    async with open_scene(mix_vendors(Night()), (120, 24)) as opened:
+        rows = rows_of(opened)
+        assert re.search(r"Run psql .* 9h $", rows[1])
+        assert all(re.search(r"(Claude|Codex ) +\dh $", row) for row in rows if row[1] in "✓✗")
+
+
+async def test_heading_claims_no_need_while_the_pointer_holds_a_settled_line_in_place(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.list.agent_list.HOLD_SECS", 600)
+    async with open_scene({"web": "? make", "api": "* Editing"}) as opened:
+        await opened.pilot.hover("#fleet", offset=(5, 1))
+        opened.engine.put("web", "o")
+        await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"))
+        assert headings_of(rows_of(opened)) == ["Dealt with", "Working"]
+        assert "web" in rows_of(opened)[1]
+        opened.engine.put("web", "? make")
+        await opened.until(lambda: headings_of(rows_of(opened))[0] == "Needs you")
+
+
+async def test_top_bar_does_not_say_nobody_above_a_message_that_needs_the_user():
+    scene = Scene({"api": "o"})
+    scene.show(scene.fleet._replace(mail={"operator-box": unread_summary(1, 240)}))
+    async with open_scene(scene) as opened:
+        assert headings_of(rows_of(opened))[0] == "Needs you"
+        assert "4m" in rows_of(opened)[1]
+        assert "1 message" in opened.widget_text("#top")
+        assert "Nobody" not in opened.widget_text("#top")
