@@ -33,6 +33,7 @@ def test_cleanup_prediction_ends_only_an_idle_agent_in_our_terminal(repo, comm_h
     put_entries(comm_home, api={"root": str(repo.a), "last_seen": format_timestamp(repo.home.clock.now())})
     assert "has not finished its turn" in predict(repo, agent(repo, in_turn=True))
     assert "may still be busy" in predict(repo, agent(repo, at_rest=False))
+    assert "is running npm run dev" in predict(repo, agent(repo, at_rest=False)._replace(command="npm run dev"))
     assert "@api is running there" in predict(repo, agent(repo, row=""))
     assert predict(repo, agent(repo)) == ""
 

@@ -691,11 +691,11 @@ class Play:
         world = self.world
         needs = world.top_bar_text(self.size[0] // 2)
         unread = world.counted.get(world.operator, (0, ""))[0]
-        want = [needs] if needs else ["Nobody needs you"] * world.readable
+        sections = [place[0] for place in world.sort_keys.values()]
+        want = [needs] if needs else ["Nobody needs you"] * (world.readable and model.NEEDS not in sections)
         want += ["Address book unreadable"] * (not world.readable)
         want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
         told = re.split("  +", self.says("#top").strip())
-        sections = [place[0] for place in world.sort_keys.values()]
         # These are shown only where they have room and say something new.
         extras = {f"{sections.count(model.WORKING)} working", *(world.group(handle)[0] for handle in world.entries)}
         told = [part for part in told if part.casefold() not in extras]
