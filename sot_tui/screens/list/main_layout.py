@@ -96,9 +96,9 @@ class AgentListScreenLayout:
         return shape.with_room_for_prompt_box() if self.prompt_bar.draft_being_edited else shape
 
     def _count_rows_of_edit(self, line: AgentListEntry, width: int) -> int:
-        """Return the height of the edit that an agent asks for, or 0 if it asks something else."""
+        """Return the height of the edit or plan that an agent asks for, or 0 if it asks something else."""
         question = find_reported_question(line.agent, self._machine_state.dashboard.get_machine(line).now())
-        if question is None or question.request.body_format != "diff":
+        if question is None or question.request.body_format not in {"diff", "markdown"}:
             return 0
         return self.pane.request_view.count_rows_needed_for_question(question, width)
 
