@@ -27,6 +27,10 @@ _PASTE_START = "\x1b[200~"
 _PASTE_END = "\x1b[201~"
 _COLOUR_CODE = re.compile(r"\x1b\[[0-9;:]*m")
 """An SGR sequence, such as `ESC [1;31m` for bold red."""
+_XTERM_MODIFIED_KEY = re.compile(r"\A\x1b\[27;(\d+);(\d+)~\Z")
+"""xterm's form of a key with modifiers. Textual knows only kitty's, which has the two numbers the other way round."""
+_IGNORED_SHIFT = {"\x1b[32;2u": " ", "\x1b[127;2u": "\x7f"}
+"""Shift is often still held for a space or Backspace, which must work all the same."""
 SIDE_MARGINS_QUERY = "\x1b[?69$p"
 _SIDE_MARGINS_REPLIES = frozenset({"\x1b[?69;1$y", "\x1b[?69;2$y"})
 """The replies of a terminal that supports left and right margins (DECLRMM): they are on, or off."""
@@ -107,7 +111,10 @@ class KeyParser(XTermParser):
         """
         if sequence in _SIDE_MARGINS_REPLIES:
             self.side_margins_reported = True
-        textual_events = super()._sequence_to_key_events(sequence, alt)
+        kitty_form = _XTERM_MODIFIED_KEY.sub("\x1b[\\2;\\1u", sequence)
+        if kitty_form in _IGNORED_SHIFT:
+            return super()._sequence_to_key_events(_IGNORED_SHIFT[kitty_form])
+        textual_events = super()._sequence_to_key_events(kitty_form, alt)
         is_plain_character = not alt and len(sequence) <= 1
         if is_plain_character:
             return textual_events

@@ -23,6 +23,7 @@ from queue import Full
 from typing import TYPE_CHECKING
 
 from rich.color import ColorSystem
+from textual import constants
 from textual._ansi_sequences import SYNC_END, SYNC_START
 from textual._time import get_time
 from textual.drivers.linux_driver import LinuxDriver
@@ -54,6 +55,9 @@ _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
 _TMUX_REDRAW_S = 0.5
 """Time for tmux to redraw a pane that has switched screens. Until then it may drop a status report."""
+_MODIFIED_KEYS_ON = "\x1b[>4;1m"
+"""xterm's modifyOtherKeys. Level 1 changes only the keys that have no code of their own, such as Shift+Enter."""
+_MODIFIED_KEYS_OFF = "\x1b[>4m"
 _STDOUT = 1
 _STDERR = 2
 
@@ -142,6 +146,7 @@ class TerminalDriver(LinuxDriver):
         self._drawn_screen_id = 0
         """The `id` of the Textual screen in the last frame."""
         self._skipped_frame = False
+        self._asked_for_modified_keys = False
         self._foreground_poll: asyncio.TimerHandle | None = None
         self._loop = asyncio.get_running_loop()
         self._stop = _SelectableStopEvent()
@@ -152,6 +157,7 @@ class TerminalDriver(LinuxDriver):
     def start_application_mode(self) -> None:
         """Take over the terminal or, in a background job, wait until it is in the foreground."""
         self._encoder.forget_screen_contents()
+        self._asked_for_modified_keys = False
         if _is_background_job(self.fileno):
             self._poll_for_foreground()
         else:
@@ -162,6 +168,17 @@ class TerminalDriver(LinuxDriver):
         for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
             signal.signal(number, _ignore_signal)
 
+    def _enable_mouse_support(self) -> None:
+        """Also ask for modified keys in xterm's way, because tmux and xterm ignore kitty's protocol.
+
+        Textual calls this both before and after it asks for that protocol. Our request goes first, so that it cannot
+        replace kitty's in a terminal that knows both.
+        """
+        super()._enable_mouse_support()
+        if not self._asked_for_modified_keys and not constants.DISABLE_KITTY_KEY:
+            self._asked_for_modified_keys = True
+            self.write(_MODIFIED_KEYS_ON)
+
     def resume_application_mode(self) -> None:
         """Take the terminal back after an editor or SIGSTOP."""
         super().resume_application_mode()
@@ -171,6 +188,8 @@ class TerminalDriver(LinuxDriver):
         """Restore the terminal's settings. In a background job the shell owns the terminal, so only stop reading."""
         if not _is_background_job(self.fileno):
             self.tab.restore_original_title_and_status()
+            if self._asked_for_modified_keys:
+                self.write(_MODIFIED_KEYS_OFF)
             self.write(RESET_STYLE)
             super().stop_application_mode()
         elif self._key_thread is not None:

@@ -87,8 +87,10 @@ class Start:
         """Return the private modes that it left in another state than it found them in."""
         last = dict(re.findall(r"\x1b\[\?(\d+)([hl])", self.said.decode("utf-8", "replace")))
         left = {mode: to for mode, to in last.items() if AT_REST.get(mode, to) != to}
-        if self.said.count(b"\x1b[>") != self.said.count(b"\x1b[<u"):
+        if len(re.findall(rb"\x1b\[>\d+u", self.said)) != self.said.count(b"\x1b[<u"):
             left["keys"] = "pushed"
+        if self.said.rfind(b"\x1b[>4;1m") > self.said.rfind(b"\x1b[>4m"):
+            left["modified keys"] = "on"
         return left
 
 
@@ -109,6 +111,19 @@ def start() -> Iterator[type[Start]]:
     yield Kept
     for one in made:
         one.child.close(force=True)
+
+
+@pytest.mark.usefixtures("home")
+def test_modified_keys_are_asked_for_whenever_the_terminal_is_taken(start: type[Start]) -> None:
+    dashboard = start()
+    dashboard.until_said(b"\x1b[>4;1m")
+    dashboard.until_shown("anna")
+    os.kill(dashboard.pid, signal.SIGCONT)
+    dashboard.until_said(b"\x1b[>4m")
+    dashboard.until_said(b"\x1b[>4;1m")
+    os.kill(dashboard.pid, signal.SIGTERM)
+    dashboard.end()
+    assert not dashboard.left()
 
 
 def is_unharmed(home: CommHome, before: dict[str, object]) -> None:

@@ -119,3 +119,20 @@ def test_arbitrary_bytes_raise_no_exception(data: str) -> None:
     for key in got(data):
         if key is not None:
             assert keys.encode_key(key, TerminalInputModes()) is not None
+
+
+@pytest.mark.parametrize("form", ["\x1b[27;{modifiers};{code}~", "\x1b[{code};{modifiers}u"], ids=["xterm", "csi-u"])
+@pytest.mark.parametrize(
+    ("code", "modifiers", "name", "key"),
+    [
+        (13, 2, "shift+enter", KeyPress("enter", shift=True)),
+        (32, 2, "space", KeyPress("space")),
+        (127, 2, "backspace", KeyPress("backspace")),
+        (93, 5, "ctrl+right_square_bracket", KeyPress("]", ctrl=True)),
+        (13, 9, "super+enter", None),
+    ],
+)
+def test_extended_keys_mean_the_same_in_both_formats_of_tmux(form, code, modifiers, name, key):
+    data = form.format(code=code, modifiers=modifiers)
+    assert [event.key for event in KeyParser().feed(data) if isinstance(event, events.Key)] == [name]
+    assert got(data) == [key]
