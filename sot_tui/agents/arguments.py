@@ -87,12 +87,13 @@ def select_arguments_for_restart(definition: AgentDefinition, argv: Sequence[str
 
 def strip_permission_mode(definition: AgentDefinition, argv: Sequence[str]) -> Argv:
     """Return the arguments without those that set the permission mode."""
+    return strip_options(definition, argv, definition.options.modes)
+
+
+def strip_options(definition: AgentDefinition, argv: Sequence[str], names: str) -> Argv:
+    """Return the arguments without the named options and their values."""
     head, tail = split_at_double_dash(argv)
-    kept = (
-        argument
-        for argument in parse_arguments(definition, head)
-        if not argument.matches_any_option(definition.options.modes)
-    )
+    kept = (argument for argument in parse_arguments(definition, head) if not argument.matches_any_option(names))
     return (*_arguments_to_argv(kept), *tail)
 
 

@@ -60,6 +60,7 @@ TABLE = AgentDefinition(
         once="-n --name -w --worktree --tmux --file",
         modes="--permission-mode --dangerously-skip-permissions",
         unchecked="--dangerously-skip-permissions --permission-mode=bypassPermissions",
+        model="--model",
         batch="-p --print -h --help -v --version --bg --background --cloud --desktop --environment accept-program "
         "agents attach auth auto-mode doctor gateway import install kill logs mcp plugin plugins purge "
         "remote-control respawn rm setup-token stop ultrareview update upgrade",

@@ -43,6 +43,10 @@ TABLE = AgentDefinition(
         once="--worktree",
         modes="-s --sandbox -a --ask-for-approval --approve-for-me --dangerously-bypass-approvals-and-sandbox --yolo "
         "--full-auto -c=approval_policy -c=sandbox_mode --config=approval_policy --config=sandbox_mode",
+        model="--model -m -c=model --config=model",
+        unrepeatable="--model -m",
+        effort="-c=model_reasoning_effort --config=model_reasoning_effort",
+        provider="-p --profile --oss -c=model_provider --config=model_provider",
         batch="-h --help -V --version agents app-server apply archive cloud completion debug delete doctor e exec "
         "exec-server features help login logout mcp mcp-server migrate-nfs-db migrate-rollouts plugin queue "
         "remote-control review sandbox unarchive update",
@@ -53,6 +57,7 @@ TABLE = AgentDefinition(
         ("auto review", "--approve-for-me"),
         ("read only", "--sandbox read-only"),
     ),
+    model_notice=r"• Model changed to (\S+)(?: (minimal|low|medium|high|xhigh|max|ultra))?(?: .*)?",
     session_variable="CODEX_THREAD_ID",
     joins_as="cx",
     settings=("config.toml",),

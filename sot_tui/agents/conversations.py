@@ -85,6 +85,11 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
             _write_file_in_row_folder(home, row_folder, f"{name}.{conversation}", text)
 
 
+def read_extra_arguments(home: CommHome, row_folder: str, agent: str) -> tuple[str, ...]:
+    """Return the extra command-line arguments that were last stored for a terminal. Raises OSError."""
+    return _decode_arguments(home.disk.read_if_exists(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES) or b"")
+
+
 def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
     """Return the extra command-line arguments with which a conversation last ran. Raises OSError.
 
@@ -94,6 +99,10 @@ def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str,
 
     files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
     data = home.disk.read_with_size_limit(max(files, key=os.path.getmtime), _HEAD_BYTES) if files else b""
+    return _decode_arguments(data)
+
+
+def _decode_arguments(data: bytes) -> tuple[str, ...]:
     return tuple(os.fsdecode(data).split("\0")[:-1])
 
 

@@ -112,14 +112,10 @@ def _read_stored_permission_mode(disk: Disk, path: str) -> _ObservedPermissionMo
 
 def _read_permission_mode_from_log(table: AgentDefinition, path: str) -> _ObservedPermissionMode | None:
     """Return the last permission mode recorded in a transcript, with the file's modification time."""
-    import mmap  # noqa: PLC0415  (capsules do not read transcripts)
+    from sot_tui.agents.sessions.session import get_nested_text, search_log_backwards  # noqa: PLC0415  (capsules do not read transcripts)
 
-    from sot_tui.agents.sessions.session import get_nested_text, iter_records_containing_bytes  # noqa: PLC0415  (as above)
-
-    # A transcript can be very large. Mapping it lets the search run backwards from its end.
-    with suppress(OSError, ValueError), open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
-        with mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data:
-            records = iter_records_containing_bytes(data, f'"{table.mode_key}"'.encode())  # type: ignore[arg-type]  # it acts as bytes
-            mode = next(filter(None, (get_nested_text(record, table.mode_key) for record in records)), "")
-        return _ObservedPermissionMode(mode, os.fstat(file.fileno()).st_mtime) if mode else None
+    with suppress(OSError):
+        for record in search_log_backwards(path, f'"{table.mode_key}"'.encode()):
+            if mode := get_nested_text(record, table.mode_key):
+                return _ObservedPermissionMode(mode, os.stat(path).st_mtime)
     return None

@@ -7,7 +7,7 @@ from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from sot_tui.agents.definition import AgentDefinition, HookSpec
 
@@ -37,6 +37,8 @@ class AgentHookLoadingOptions(NamedTuple):
     """The managed setting under which hooks run only from plugins."""
     events_since: tuple[tuple[str, Version], ...] = ()
     """Hook events that older versions reject, together with the rest of the settings."""
+    model_event: str = ""
+    """The hook event for a change of model. Only our own terminals need it, so it is never installed."""
     cached_policy: str = ""
     """The file in the config folder that caches managed settings from a server."""
     poll_event: str = ""
@@ -71,7 +73,9 @@ _OPTIONS = {
             ("StopFailure", (2, 1, 78)),
             ("CwdChanged", (2, 1, 83)),
             ("FileChanged", (2, 1, 83)),
+            ("PostModelSwitch", (2, 1, 251)),
         ),
+        model_event="PostModelSwitch",
         cached_policy="remote-settings.json",
     ),
     # Codex asks whether to trust every hook. The rest is set through its server: see `doors/server_companion.py`.
@@ -97,10 +101,12 @@ def get_hook_loading_options(definition: AgentDefinition) -> AgentHookLoadingOpt
     return _OPTIONS.get(definition.key, AgentHookLoadingOptions())
 
 
-def list_hooks_supported_by_version(definition: AgentDefinition, version: Version) -> tuple[HookSpec, ...]:
-    """Return the hooks that a version of the agent accepts; an unknown version counts as the newest."""
+def list_hooks_supported_by_version(
+    definition: AgentDefinition, hooks: Iterable[HookSpec], version: Version
+) -> tuple[HookSpec, ...]:
+    """Return those of the hooks that a version of the agent accepts; an unknown version counts as the newest."""
     since = dict(get_hook_loading_options(definition).events_since)
-    return tuple(entry for entry in definition.hooks if not version or version >= since.get(entry.event, ()))
+    return tuple(entry for entry in hooks if not version or version >= since.get(entry.event, ()))
 
 
 def agent_startup_files_folder(environ: Mapping[str, str]) -> str:

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 
 _SKILLS_PLUGIN = "sot-skills"
 _POLL_PLUGIN = "sot-poll"
+_MODEL_PLUGIN = "sot-model"
 _SKILL = "sot-comm"
 """The only skill that an agent in a row needs, because it has joined before its first turn."""
 
@@ -134,6 +135,10 @@ def _build_launch_files(definition: AgentDefinition, environ: Mapping[str, str])
             _build_hook_settings(definition, environ, definition.hooks)
         ).encode()
         files |= _build_plugin_manifest(name, "Reports this session's state to sot-tui")
+    if options.model_event:
+        model_hooks = _build_hook_settings(definition, environ, _list_model_hooks(definition))
+        files[f"{_MODEL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(model_hooks).encode()
+        files |= _build_plugin_manifest(_MODEL_PLUGIN, "Keeps the chosen model when sot-tui restarts this session")
     if options.poll_event:
         entry = HookSpec(options.poll_event, f"allow-poll --agent {definition.key}", "bash", timeout_s=5)
         files[f"{_POLL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(
@@ -191,7 +196,16 @@ def _select_command_line_plugins(
         names.append(installed_hooks.get_hooks_plugin_name(definition))
     if options.poll_event and not _has_command_line_option(definition, options.deny):
         names.append(_POLL_PLUGIN)
+    if options.model_event and _must_pass_hooks_as_plugin(home, definition, environ):
+        version = plugin.detect_agent_version(home, definition, environ)
+        if start_options.list_hooks_supported_by_version(definition, _list_model_hooks(definition), version):
+            names.append(_MODEL_PLUGIN)
     return names
+
+
+def _list_model_hooks(definition: AgentDefinition) -> list[HookSpec]:
+    event = start_options.get_hook_loading_options(definition).model_event
+    return [HookSpec(event, "model")] if event else []
 
 
 def _must_pass_hooks_as_plugin(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> bool:
@@ -211,9 +225,10 @@ def _select_hooks_to_pass_as_arguments(
     executable = settings.get_shell_quoted_executable_path(environ)
     installed = installed_hooks.find_installed_hook_commands(home, definition, environ, folder, sources)
     version = plugin.detect_agent_version(home, definition, environ)
+    hooks = (*definition.hooks, *_list_model_hooks(definition))
     return [
         entry
-        for entry in start_options.list_hooks_supported_by_version(definition, version)
+        for entry in start_options.list_hooks_supported_by_version(definition, hooks, version)
         if installed.get(entry) in {None, hook_entries.build_hook_command(entry, executable)}
     ]
 

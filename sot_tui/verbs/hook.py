@@ -45,6 +45,7 @@ Events:
   blocked, permission        the agent asks a question, or asks for permission
   ask                        like permission, but waits for an answer from the dashboard
   form                       an MCP server opens a form: passes its words to the dashboard
+  model                      you chose another model: keeps it for a restart
   subagent                   a command is about to run: keeps sub-agents away from messages, then like allow-poll
   allow-poll                 lets the agent read its own messages without asking, and a planned task write to its list
   heartbeat                  a tool has run
@@ -73,6 +74,7 @@ _AGENT_EVENT_NAMES = {
     "failure": ("StopFailure",),
     "ask": ("PermissionRequest",),
     "form": ("Elicitation",),
+    "model": ("PostModelSwitch",),
     "after-tool": ("PostToolUse",),
     "tool-failed": ("PostToolUseFailure",),
     "mail": ("BeforeAgent", "PostToolUse"),
@@ -307,6 +309,8 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
             _forward_permission_request(home, call, engine_environ, signal_file)
         case "blocked" if _is_question(call) and _deny_unanswerable_question(payload):
             pass  # no dialog opens, so there is nothing to record
+        case "model":
+            _record_model_switch(home, call)
         case "mail":
             _notify_agent_of_new_mail(home, call)
         case "after-tool" | "tool-failed":
@@ -320,6 +324,15 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
                 signal_file.delete_flag_file(mail_signals.TURN)
             return continues
     return False
+
+
+def _record_model_switch(home: CommHome, call: _HookInvocation) -> None:
+    from sot_tui.caller import identity  # noqa: PLC0415  (as above)
+    from sot_tui.hooks import model_switch  # noqa: PLC0415  (as above)
+
+    caller = identity.resolve_identity(home, os.environ, _session_start_folder(os.environ))
+    if caller.row and not caller.refusal:
+        model_switch.record_model_switch(home, paths.row_folder(os.environ, caller.row), call.agent, call.input)
 
 
 def _forward_permission_request(

@@ -18,6 +18,7 @@ from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.programs import QUOTED_COMMAND
 
 EVERY_HOOK = sorted(entry.words for entry in catalog.DEFAULT.hooks)
+WITH_MODEL_HOOK = sorted([*EVERY_HOOK, "model"])
 
 
 @pytest.fixture
@@ -61,7 +62,7 @@ def hook(event, command):
 
 def test_claude_gets_everything_without_an_install_and_its_folder_stays_empty(box):
     words = arguments(box)
-    assert (plugins(words), events(passed(words))) == (["sot-tui", "sot-skills"], EVERY_HOOK)
+    assert (plugins(words), events(passed(words))) == (["sot-tui", "sot-skills"], WITH_MODEL_HOOK)
     assert os.listdir(Path.home() / ".claude") == []
 
 
@@ -69,7 +70,8 @@ def test_claude_gets_no_plugin_and_only_the_installed_commands_after_setup(box):
     box.run("setup", "--yes")
     words = arguments(box)
     assert plugins(words) == []
-    assert sorted(passed(words)) == sorted(commands(json.loads((Path.home() / ".claude/settings.json").read_text())))
+    others = [command for command in passed(words) if not command.endswith("hook model")]
+    assert sorted(others) == sorted(commands(json.loads((Path.home() / ".claude/settings.json").read_text())))
     assert plugins(arguments(box, "claude", "--setting-sources=project")) == ["sot-tui", "sot-skills"]
 
 
@@ -96,16 +98,16 @@ def test_hook_is_not_passed_if_an_installed_one_does_its_job(box, file, command,
 
 def test_settings_that_the_user_passes_to_claude_are_not_overridden(box):
     words = arguments(box, "claude", "--settings", "mine.json")
-    assert ("--settings" in words, plugins(words)[-1]) == (False, "sot-hooks-claude")
-    assert events(commands(json.loads(Path(words[-1], "hooks/hooks.json").read_text()))) == EVERY_HOOK
+    assert ("--settings" in words, plugins(words)[-2:]) == (False, ["sot-hooks-claude", "sot-model"])
+    assert events(commands(json.loads(Path(words[-3], "hooks/hooks.json").read_text()))) == EVERY_HOOK
     box.run("hooks", "install")
-    assert plugins(arguments(box, "claude", "--settings=mine.json")) == ["sot-tui"]
+    assert plugins(arguments(box, "claude", "--settings=mine.json")) == ["sot-tui", "sot-model"]
 
 
 def test_claude_starts_with_hooks_if_plugins_are_forbidden_and_doctor_says_why(box):
     write(Path.home() / ".claude/remote-settings.json", {"disableSideloadFlags": True})
     words = arguments(box)
-    assert (plugins(words), events(passed(words))) == ([], EVERY_HOOK)
+    assert (plugins(words), events(passed(words))) == ([], WITH_MODEL_HOOK)
     assert re.search(rb"warn +Claude Code started here: disableSideloadFlags in .* are typed", box.run("doctor")[1])
 
 
@@ -113,7 +115,7 @@ def test_claude_gets_its_hooks_as_a_plugin_if_only_plugins_may_have_hooks(box):
     write(Path.home() / ".claude/remote-settings.json", {"strictPluginOnlyCustomization": ["hooks"]})
     box.run("hooks", "install")
     words = arguments(box)
-    assert (plugins(words), passed(words)) == (["sot-tui", "sot-hooks-claude"], [])
+    assert (plugins(words), passed(words)) == (["sot-tui", "sot-hooks-claude", "sot-model"], [])
 
 
 @pytest.mark.parametrize("place", ["node_modules/@anthropic-ai/claude-code/cli.js", "share/claude/versions/{}"])

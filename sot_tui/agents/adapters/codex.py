@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.agents.adapters.interface import ProposedPlan
+    from sot_tui.agents.chosen_model import ModelChoice
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
@@ -38,6 +39,11 @@ class CodexAdapter(AgentAdapter):
         from sot_tui.agents.sessions import codex_files
 
         return codex_files.read_thread_names(files, folder)
+
+    def read_chosen_model(self, transcript: str) -> ModelChoice | None:
+        from sot_tui.agents.transcripts import codex_model
+
+        return codex_model.read_last_model(transcript)
 
     def find_pending_plan(
         self, files: CachedFileReader, session: Session, environ: Mapping[str, str]

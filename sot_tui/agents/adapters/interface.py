@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
+    from sot_tui.agents.chosen_model import ModelChoice
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
@@ -45,6 +46,10 @@ class AgentAdapter:
     def read_conversation_names(self, files: CachedFileReader, folder: str) -> dict[str, str]:
         """Return the names that are stored outside the transcripts, by conversation id."""
         return {}
+
+    def read_chosen_model(self, transcript: str) -> ModelChoice | None:
+        """Return the model that a conversation is set to, if its transcript records each choice."""
+        return None
 
     def read_status(self, files: CachedFileReader, folder: str, pid: int) -> StatusReport:
         """Read what one process is doing now, without a scan of all sessions."""

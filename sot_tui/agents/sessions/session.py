@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from contextlib import suppress
 
 from sot_tui.agents.report import NO_REPORT, TEXT_LIMIT, StatusReport
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
@@ -206,6 +207,18 @@ def iter_records_containing_bytes(data: bytes, marker: bytes) -> Iterator[dict[s
         start = data.rfind(b"\n", 0, index) + 1
         end = data.find(b"\n", index)
         yield parse_json_object(data[start : end if end >= 0 else None])
+
+
+def search_log_backwards(path: str, marker: bytes) -> Iterator[dict[str, Any]]:
+    """Like `iter_records_containing_bytes`, for a file of any size. One that cannot be read has no records."""
+    import mmap  # noqa: PLC0415  (hooks do not need it)
+
+    with (
+        suppress(OSError, ValueError),
+        open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file,
+        mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as data,
+    ):
+        yield from iter_records_containing_bytes(data, marker)  # type: ignore[arg-type]  # it acts as bytes
 
 
 def get_nested_value(data: object, *keys: str) -> Any:

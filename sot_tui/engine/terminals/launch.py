@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import (
     arguments,
     catalog,
+    chosen_model,
     conversations,
     custom_agents,
     permission_modes,
@@ -68,6 +69,8 @@ class LaunchPlan:
     """The agent's own command line, without the wrappers and setup arguments that we add."""
     loads_conversation: bool = False
     """As in `Row`."""
+    model: chosen_model.ModelChoice | None = None
+    """The model that replaces the one in the terminal's arguments."""
 
     @property
     def display_command(self) -> str:
@@ -109,6 +112,13 @@ def plan_launch(
     script = _choose_shell_script(definition, shell, agent_env, row.account)
     if not script:  # the script runs the user's function, which adds these arguments itself
         extra = (*added, *extra)
+    model = None
+    passes_own_model = bool(script) and arguments.has_option_or_subcommand(
+        definition, added, definition.options.unrepeatable
+    )
+    if continues and not passes_own_model:  # the agent would refuse a second model
+        model = resuming.find_chosen_model(home, row, definition, agent_env, old_conversation, row_folder, extra)
+        extra = chosen_model.replace_model(definition, extra, model)
     selector = _build_conversation_arguments(
         definition, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks
     )
@@ -153,7 +163,7 @@ def plan_launch(
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
     loads_conversation = bool(old_conversation) and definition.loads_conversation_late
     # The agent chooses the id of a fork itself.
-    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation)
+    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation, model)
 
 
 def _build_prompt_arguments(definition: AgentDefinition, task: str | None) -> Argv:
@@ -328,17 +338,24 @@ def prepare_launch(
             home, catalog.get_agent_definition(row.agent), environ, row.account
         )
     if row.agent != catalog.SHELL.key:
-        extra = arguments.select_arguments_for_restart(catalog.get_agent_definition(row.agent), row.arguments)
-        conversations.store_extra_arguments(
-            home, paths.row_folder(environ, row.id), row.agent, launch.conversation, extra
-        )
-        conversations.store_conversation_id(home, paths.row_folder(environ, row.id), row.agent, launch.conversation)
+        _store_start(home, row, launch, paths.row_folder(environ, row.id))
     if row.past:
         conversations.store_reported_conversation_id(
             home, paths.row_folder(environ, row.id), row.agent, launch.conversation, row.past.folder
         )
     for_setup = {COMMANDS_VARIABLE: environ.get(COMMANDS_VARIABLE, "")} if prefix else {}
     return replace(launch, argv=(*prefix, *launch.argv), environ=launch.environ | for_setup)
+
+
+def _store_start(home: CommHome, row: Row, launch: LaunchPlan, row_folder: str) -> None:
+    """Store the conversation and the arguments of this start, for later ones."""
+    definition = catalog.get_agent_definition(row.agent)
+    extra = arguments.select_arguments_for_restart(definition, row.arguments)
+    extra = chosen_model.replace_model(definition, extra, launch.model)
+    conversations.store_extra_arguments(home, row_folder, row.agent, launch.conversation, extra)
+    conversations.store_conversation_id(home, row_folder, row.agent, launch.conversation)
+    if launch.model is None:
+        chosen_model.forget_choice(home.disk, row_folder, row.agent)
 
 
 def _prepare_checkout(row: Row, environ: Mapping[str, str], *, resumes: bool) -> tuple[dict[str, str] | None, Argv]:

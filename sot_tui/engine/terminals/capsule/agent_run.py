@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.capsule.foreground import ForegroundJobTracker
 from sot_tui.engine.terminals.capsule.input_watch import InputWatch
-from sot_tui.engine.terminals.resume.agent_watch import PermissionModeRecorder, SuspendedAgentResumer
+from sot_tui.engine.terminals.resume.agent_watch import AgentSettingsRecorder, SuspendedAgentResumer
 
 if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
@@ -52,7 +52,7 @@ class AgentRun:
         self.foreground = ForegroundJobTracker(clock, child, record.argv)
         self.input_watch = InputWatch(clock, child)
         self.suspend_guard = SuspendedAgentResumer(child)
-        self._modes = PermissionModeRecorder(run_writer.disk, run_writer.row)
+        self._settings = AgentSettingsRecorder(run_writer.disk, run_writer.row)
         self.size = size
         """The terminal's columns and lines. The emulator resizes once it has processed the output up to that point."""
         self.sized_by = ""
@@ -200,7 +200,7 @@ class AgentRun:
         is_poll_due = self.foreground.due is not None and now >= self.foreground.due
         self.foreground.update_foreground_status(self.emulation.take_title_and_status_reports())
         if is_poll_due:
-            self._modes.record_from_screen(self.foreground.signs.program, self.get_screen_snapshot)
+            self._settings.record_from_screen(self.foreground.signs.program, self.get_screen_snapshot)
         self.suspend_guard.send_sigcont_if_due(now)
         if self._reopen_poll_at is not None and now >= self._reopen_poll_at and self.child.exit_status is None:
             self._hung_up = False

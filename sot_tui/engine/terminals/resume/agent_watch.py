@@ -1,4 +1,4 @@
-"""Resumes an agent that Ctrl+Z has suspended, and records the permission mode that the agent shows.
+"""Resumes an agent that Ctrl+Z has suspended, and records the permission mode and model that the agent shows.
 
 This code runs in the process that hosts the agent's terminal.
 """
@@ -11,12 +11,13 @@ import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog, permission_modes
+from sot_tui.agents import catalog, chosen_model, permission_modes
 from sot_tui.wake.cells import join_cell_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.base.disk import Disk
     from sot_tui.engine.terminals.capsule.agent_process import AgentProcess
     from sot_tui.wake.terminal import ScreenSnapshot
@@ -62,19 +63,20 @@ class SuspendedAgentResumer:
                     os.killpg(self._child.pid, signal.SIGCONT)
 
 
-class PermissionModeRecorder:
-    """Saves the permission mode shown on the agent's screen whenever it changes."""
+class AgentSettingsRecorder:
+    """Saves the permission mode and the model shown on the agent's screen whenever they change."""
 
     def __init__(self, disk: Disk, row_folder: str) -> None:
         self._disk = disk
         self._row_folder = row_folder
-        self._stored = ("", "")
+        self._stored_mode = ("", "")
+        self._stored_model: chosen_model.ModelChoice | None = None
         self._revision = -1
 
     def record_from_screen(self, program: str, screen: Callable[[], ScreenSnapshot]) -> None:
-        """Read the permission mode from the screen's footer, if `program` is an agent that shows one."""
+        """Read the screen, if `program` is an agent that shows either."""
         definition = catalog.find_agent_by_program(program)
-        if definition is None or not definition.modes:
+        if definition is None or not (definition.modes or definition.model_notice):
             return
         shown = screen()
         if shown.revision == self._revision:
@@ -86,9 +88,19 @@ class PermissionModeRecorder:
                 lines.insert(0, line)
             if len(lines) == permission_modes.FOOTER_LINES:
                 break
-        mode = permission_modes.read_permission_mode_from_screen(definition, lines)
         with suppress(OSError):  # retried at the next poll
-            if mode and (definition.key, mode) != self._stored:
-                permission_modes.store_permission_mode(self._disk, self._row_folder, definition, mode)
-                self._stored = (definition.key, mode)
+            self._record_mode(definition, lines)
+            self._record_model(definition, lines)
             self._revision = shown.revision
+
+    def _record_mode(self, definition: AgentDefinition, lines: list[str]) -> None:
+        mode = permission_modes.read_permission_mode_from_screen(definition, lines)
+        if mode and (definition.key, mode) != self._stored_mode:
+            permission_modes.store_permission_mode(self._disk, self._row_folder, definition, mode)
+            self._stored_mode = (definition.key, mode)
+
+    def _record_model(self, definition: AgentDefinition, lines: list[str]) -> None:
+        choice = chosen_model.read_choice_from_screen(definition, lines) if definition.model_notice else None
+        if choice and choice != self._stored_model:
+            chosen_model.store_choice(self._disk, self._row_folder, definition.key, choice)
+            self._stored_model = choice

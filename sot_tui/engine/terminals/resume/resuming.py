@@ -1,11 +1,13 @@
-"""Determines which conversation a restarted agent resumes, and that conversation's last permission mode."""
+"""Determines which conversation a restarted agent resumes, and that conversation's last permission mode and model."""
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import conversations, permission_modes, unreported_conversations
+from sot_tui.agents import arguments, chosen_model, conversations, permission_modes, unreported_conversations
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import run_folder
@@ -13,7 +15,7 @@ from sot_tui.engine.terminals.capsule import run_folder
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.agents.definition import AgentDefinition, Argv
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.terminals.row import Row
 
@@ -57,6 +59,42 @@ def find_last_permission_mode(
         return None
     transcripts = conversations.find_transcript_files(definition, definition.config_folder(agent_env), conversation)
     return permission_modes.find_last_permission_mode(home.disk, definition, transcripts, row_folder)
+
+
+def find_chosen_model(
+    home: CommHome,
+    row: Row,
+    definition: AgentDefinition,
+    agent_env: Mapping[str, str],
+    conversation: str,
+    row_folder: str,
+    argv: Argv,
+) -> chosen_model.ModelChoice | None:
+    """Return the model to go on with, or None if the agent's arguments, `argv`, can stay as they are."""
+    options = definition.options
+    if not options.model or _has_new_arguments(home, row, row_folder):
+        return None
+    if conversation:
+        for path in conversations.find_transcript_files(definition, definition.config_folder(agent_env), conversation):
+            if logged := get_adapter(row.agent).read_chosen_model(path):
+                # An agent that logs the choice also restores it, unless an argument overrides that.
+                overrides = f"{options.model} {options.effort} {options.provider}"
+                return logged if arguments.has_option_or_subcommand(definition, argv, overrides) else None
+    # What the terminal has stored was not chosen for a conversation that is new to it.
+    return None if row.past else chosen_model.read_stored_choice(home.disk, row_folder, row.agent)
+
+
+def _has_new_arguments(home: CommHome, row: Row, row_folder: str) -> bool:
+    """Return whether the user opens a past conversation with other arguments than it last had."""
+    if row.past is None:
+        return False
+    try:
+        earlier = conversations.read_last_used_extra_arguments(
+            home, os.path.dirname(row_folder), row.agent, row.past.id
+        )
+    except OSError:
+        return True
+    return row.arguments != earlier
 
 
 def _find_last_run_conversation_id(
