@@ -26,6 +26,7 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
+from sot_tui.screens.terminals.window_colours import ColourReporter
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
@@ -87,10 +88,11 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     load_engine = asyncio.create_task(_load_engine_and_screens(app, connection, home))
     reload_settings = asyncio.create_task(app.settings.poll_settings_file_for_changes())
     watch_terminal = asyncio.create_task(_exit_when_terminal_closes(app))
+    report_colours = asyncio.create_task(ColourReporter(app, app.dashboard.machines).run(after=app.shown))
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
     finally:
-        for task in (watch_terminal, reload_settings, load_engine, sync_machines):
+        for task in (report_colours, watch_terminal, reload_settings, load_engine, sync_machines):
             task.cancel()
         await asyncio.wait([sync_machines])
         await connection.close()

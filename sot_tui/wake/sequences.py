@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
+from sot_tui.wake.default_colours import DARK, THEME_UPDATES, format_x11_colour
 from sot_tui.wake.input_start import LineBeforeInput
 from sot_tui.wake.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE, ORIGIN, WRAP
 
@@ -31,7 +32,7 @@ SYNCHRONIZED = 2026
 """Mode: synchronized output. The frame is incomplete until the mode is reset."""
 
 _MOUSE = frozenset({9, 1000, 1001, 1002, 1003})
-_FLAGS = frozenset({CURSOR_KEYS, 5, 12, KEYPAD, FOCUS, 1005, MOUSE_SGR, 1007, 1015, PASTE, WRAP, CURSOR})
+_FLAGS = frozenset({CURSOR_KEYS, 5, 12, KEYPAD, FOCUS, 1005, MOUSE_SGR, 1007, 1015, PASTE, THEME_UPDATES, WRAP, CURSOR})
 """The private modes that are only recorded, and need no other handling."""
 _SUPPORTED_MODES = (_FLAGS | _MOUSE | {ORIGIN}) - {5, 12, 1001, 1005, 1007, 1015}
 """The modes that DECRQM reports as supported. This excludes input encodings that we never send."""
@@ -39,15 +40,11 @@ _ALTERNATE = frozenset({47, 1047, 1049})
 
 _DEVICE_ATTRIBUTES = "\x1b[?62;22c"
 """The reply to DA1: a VT220 with colour, as when the recordings were made."""
-_FOREGROUND = "rgb:d0d0/d0d0/d0d0"
-_BACKGROUND = "rgb:1010/1010/1414"
-"""The replies to OSC 10 and 11: light on dark, as when the recordings were made."""
 _MAX_REPLY_BYTES = 4096
 """Maximum bytes of pending replies. Further queries go unanswered."""
 _MAX_PENDING_REPORTS = 1024
 """Maximum number of pending titles and reports. The oldest are dropped."""
 
-_COLOR_REPLIES = {"10": _FOREGROUND, "11": _BACKGROUND}
 _TITLE_COMMANDS = frozenset({"0", "1", "2"})
 """The OSC commands that set the window title (2), the icon name (1), or both (0)."""
 _MAX_TITLE_CHARS = 1024
@@ -75,6 +72,7 @@ class SequenceInterpreter:
 
     def __init__(self, grid: ScreenGrid) -> None:
         self._grid = grid
+        self.colours = DARK
         self._replies: list[str] = []
         self._replies_length = 0
         self._title = ""
@@ -175,8 +173,9 @@ class SequenceInterpreter:
             self._record_program_status_report(text, end)
         elif number == "9" and text.startswith("4;"):
             self._reports.append((PROGRESS, text[2:3]))
-        elif number in _COLOR_REPLIES and text == "?":
-            self._queue_reply(f"\x1b]{number};{_COLOR_REPLIES[number]}{_choose_osc_reply_terminator(end)}")
+        elif number in {"10", "11"} and text == "?":
+            colour = format_x11_colour(self.colours.text if number == "10" else self.colours.background)
+            self._queue_reply(f"\x1b]{number};{colour}{_choose_osc_reply_terminator(end)}")
 
     # -- sequence handlers ---------------------------------------------------------------------------------------------
 
@@ -235,6 +234,7 @@ class SequenceInterpreter:
             "c": self._reply_device_attributes,
             "g": self._clear_tab_stop,
             "n": self._reply_device_status,
+            "?n": self._reply_theme,
             " q": self._set_cursor_shape,
         }
         """Handlers that take one selector, 0 by default."""
@@ -426,6 +426,10 @@ class SequenceInterpreter:
         elif request == 6:
             grid = self._grid
             self._queue_reply(f"\x1b[{grid.cursor.y + 1};{min(grid.cursor.x + 1, grid.columns)}R")
+
+    def _reply_theme(self, request: int) -> None:
+        if request == 996:
+            self._queue_reply(self.colours.format_theme_report())
 
     def _reply_mode_status(self, numbers: list[int]) -> None:
         self._queue_reply(f"\x1b[?{numbers[0]};{self._get_mode_status_code(numbers[0])}$y")

@@ -249,3 +249,11 @@ class ReadRemoteScreen(Command[RemoteAgentScreen], name="look_elsewhere", access
     handle: str
     viewed: bool
     """Whether the user opened the row deliberately, which marks its finished turn as seen."""
+
+
+@frozen
+class SetTerminalColours(Command[CommandOutcome], name="set_terminal_colours", access=WRITES):
+    """Set the colours that terminals report to their programs. Each is six lower-case hexadecimal digits."""
+
+    text: str
+    background: str

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.engine.terminals.row_table import ManagedTerminal
     from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+    from sot_tui.wake.default_colours import DefaultColours
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +102,12 @@ class RowScreens:
             return await managed.client.type_if_screen_unchanged(data, snapshot, is_revocable=is_revocable)
         except CapsuleUnreachable:
             return None
+
+    async def set_colours(self, key: str, colours: DefaultColours) -> None:
+        managed = self._find(key)
+        if managed is not None and managed.client is not None:
+            with suppress(CapsuleUnreachable):
+                await managed.client.set_colours(colours)
 
     async def take_back_text(self, key: str) -> None:
         managed = self._find(key)

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING
 from textual import events
 from textual._time import get_time
 from textual._xterm_parser import XTermParser
+from textual.keys import Keys
 
+from sot_tui.screens.internals.outer_colours import OSC, OuterColours
 from sot_tui.screens.terminals import key_values
 
 if TYPE_CHECKING:
@@ -82,6 +84,10 @@ class KeyParser(XTermParser):
     _recent = ""
     """The last characters that were fed, because a paste's bracket may be split between two reads."""
 
+    def __init__(self, debug: bool = False, colours: OuterColours | None = None) -> None:
+        super().__init__(debug)
+        self._colours = colours or OuterColours()
+
     def feed(self, data: str) -> Iterable[Message]:
         """Parse input, but hold back a paste until its end: Textual would turn an escape sequence in it into keys."""
         if not data:  # the end of the input
@@ -104,13 +110,21 @@ class KeyParser(XTermParser):
                 yield from super().feed(_neutralize_escapes(text) + bracket)
 
     def _sequence_to_key_events(self, sequence: str, alt: bool = False) -> Iterable[events.Key]:
+        """Return the key event for one input sequence, unless it is a reply of the terminal's."""
+        if sequence == OSC and self._colours.was_asked:
+            return []  # the next character tells a reply from Alt+]
+        if self._colours.take_input(sequence):
+            return [events.Key(Keys.Ignore, sequence)]
+        if sequence in _SIDE_MARGINS_REPLIES:
+            self.side_margins_reported = True
+        return self._parse_key(sequence, alt)
+
+    def _parse_key(self, sequence: str, alt: bool) -> Iterable[events.Key]:
         """Return the key event for one input sequence.
 
         In `exact` mode, while keys go to an agent, the event names the key that was pressed. Otherwise Textual's own
         event is kept for the bindings, and carries the real key if that differs.
         """
-        if sequence in _SIDE_MARGINS_REPLIES:
-            self.side_margins_reported = True
         kitty_form = _XTERM_MODIFIED_KEY.sub("\x1b[\\2;\\1u", sequence)
         if kitty_form in _IGNORED_SHIFT:
             return super()._sequence_to_key_events(_IGNORED_SHIFT[kitty_form])

@@ -29,6 +29,7 @@ from textual._time import get_time
 from textual.drivers.linux_driver import LinuxDriver
 
 from sot_tui.screens.internals.key_parser import SIDE_MARGINS_QUERY, KeyParser, reinterpret_cursor_report_as_f3_key
+from sot_tui.screens.internals.outer_colours import COLOURS_QUERY, OuterColours
 from sot_tui.screens.output.escape_writer import RESET_STYLE
 from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal_tab import TerminalTabUpdater
@@ -143,6 +144,7 @@ class TerminalDriver(LinuxDriver):
         self._file = self.output  # type: ignore[assignment]  # the writer thread needs no more of a file
         self._encoder = FrameEncoder(erases_in_colour=has_background_colour_erase(os.environ))
         self.tab = TerminalTabUpdater(self.write, os.environ)
+        self.outer_colours = OuterColours(os.environ.get("COLORFGBG", ""))
         self._drawn_screen_id = 0
         """The `id` of the Textual screen in the last frame."""
         self._skipped_frame = False
@@ -237,6 +239,12 @@ class TerminalDriver(LinuxDriver):
         if self.input_tty and os.environ.get("TERM_PROGRAM") != "Apple_Terminal":
             self.write(SIDE_MARGINS_QUERY)
 
+    def ask_for_colours(self) -> None:
+        """Ask the terminal for its default colours. If it replies, they appear in `outer_colours`."""
+        if self.input_tty:
+            self.outer_colours.was_asked = True
+            self.write(COLOURS_QUERY)
+
     def draw_frame(self, update: ScreenUpdate) -> None:
         """Write the cells that a screen update changes, unless too much earlier output is still queued."""
         if self._should_skip_frame():
@@ -292,7 +300,7 @@ class TerminalDriver(LinuxDriver):
     def run_input_thread(self) -> None:
         """Parse terminal input into Textual messages until the app exits."""
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTTIN})  # a read from the background fails instead
-        parser = KeyParser(self._debug)
+        parser = KeyParser(self._debug, self.outer_colours)
         decode = getincrementaldecoder("utf-8")("replace").decode
         with selectors.SelectSelector() as selector:
             selector.register(self.fileno, selectors.EVENT_READ)
@@ -344,7 +352,7 @@ class TerminalDriver(LinuxDriver):
             try:
                 message = next(iterator, None)
             except Exception:  # noqa: BLE001  (third-party parser on arbitrary bytes: any error means they were not a key)
-                return KeyParser(self._debug)
+                return KeyParser(self._debug, self.outer_colours)
             if message is None:
                 return parser
             if parser.exact:

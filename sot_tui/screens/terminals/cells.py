@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from sot_tui.engine.client import Cell
-    from sot_tui.screens.terminals.colours import TerminalPalette
+    from sot_tui.screens.terminals.colours import OuterPalette, TerminalPalette
 
 _REPLACED = "\ufffd"
 _MAX_MARKS = 2
@@ -97,7 +97,10 @@ def _is_single_safe_narrow_character(data: str) -> bool:
 
 
 def render_row(
-    row: Sequence[Cell], columns: int, palette: TerminalPalette | None, overlays: Sequence[StyledColumnRange] = ()
+    row: Sequence[Cell],
+    columns: int,
+    palette: TerminalPalette | OuterPalette | None,
+    overlays: Sequence[StyledColumnRange] = (),
 ) -> Strip:
     """Render a terminal row as a strip with overlay styles, padded with the background colour."""
     end = min(columns, len(row))
@@ -116,7 +119,7 @@ def render_row(
 
 
 def _render_cells(
-    row: Sequence[Cell], end: int, palette: TerminalPalette | None, overlays: Sequence[StyledColumnRange]
+    row: Sequence[Cell], end: int, palette: TerminalPalette | OuterPalette | None, overlays: Sequence[StyledColumnRange]
 ) -> list[tuple[Style, str, bool]]:
     """Return (style, text, needs its own segment) for each character in a terminal row, up to column `end`.
 
@@ -150,7 +153,7 @@ def _render_cells(
 
 
 @lru_cache(4096)
-def _cell_style(attributes: tuple[object, ...], palette: TerminalPalette | None) -> Style:
+def _cell_style(attributes: tuple[object, ...], palette: TerminalPalette | OuterPalette | None) -> Style:
     """Return the Rich style for a cell's attributes. Without a palette, the user's terminal colours are used."""
     fg, bg, bold, dim, italic, underline, underline_color, blink, reverse, hidden, strike, overline, link = attributes
     kind = int(str(underline))

@@ -1,7 +1,7 @@
 """The 16 ANSI colours for each theme, and pure functions that keep text readable on any background.
 
-Contrast is measured as the WCAG ratio. Agents are told that the background is dark. In a light theme, the colours that
-they choose are therefore darkened until they are readable.
+Contrast is measured as the WCAG ratio. An agent may have chosen its colours for another background, since windows of
+different themes share its terminal. They are then lightened or darkened until they are readable.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ from textual.color import BLACK, WHITE, Color
 from sot_tui.base.light_typing import NamedTuple
 
 MIN_CONTRAST = 4.5
+_MIN_FAINT_CONTRAST = 3.0
+"""On a dark background, an exact colour with this much contrast is taken to be faint on purpose."""
 
 _DARK = (
     "7f8997 ff7b7b 7fd48a d9d08f 6cb2f7 b79df2 6fcbd3 d8dee9 8b95a4 ff9d9d a5e6ad efe7b0 9ccbfa d0bdfa 9fe2e8 f5f7fa"
@@ -42,15 +44,42 @@ class TerminalPalette(NamedTuple):
         else:
             background = ground or self.background
         if isinstance(text, Color):
-            # An exact colour is kept if it is drawn on the background that the program expects.
-            if isinstance(ground, Color) or (self.dark and ground is None):
+            if isinstance(ground, Color):  # the program has chosen both
                 return text, background
+            if ground is None:
+                return _fit_to_default_background(text, background), background
             return ensure_readable_contrast(text, background), background
         foreground = self.text if text is None else self.ansi_colours[text]
         if contrast_ratio(foreground, background) < MIN_CONTRAST:
             best = max(self.background, self.text, key=lambda candidate: contrast_ratio(candidate, background))
             foreground = ensure_readable_contrast(best, background)
         return foreground, background
+
+
+class OuterPalette(NamedTuple):
+    """Leaves the default and the 16 colours to the user's terminal, whose background may be unknown."""
+
+    background: Color | None
+
+    def resolve_cell_colours(
+        self, text: int | Color | None, ground: int | Color | None
+    ) -> tuple[int | Color | None, int | Color | None]:
+        if text is None and isinstance(ground, Color):
+            return _choose_black_or_white(ground), ground
+        if isinstance(text, Color) and ground is None and self.background is not None:
+            return _fit_to_default_background(text, self.background), None
+        return text, ground
+
+
+def _fit_to_default_background(colour: Color, background: Color) -> Color:
+    is_dark = _choose_black_or_white(background) == WHITE
+    if is_dark and contrast_ratio(colour, background) >= _MIN_FAINT_CONTRAST:
+        return colour
+    return ensure_readable_contrast(colour, background)
+
+
+def _choose_black_or_white(background: Color) -> Color:
+    return max(BLACK, WHITE, key=lambda candidate: contrast_ratio(candidate, background))
 
 
 def make_terminal_palette(ground: str, text: str, bars: str, *, dark: bool) -> TerminalPalette:
@@ -71,7 +100,7 @@ def make_terminal_palette(ground: str, text: str, bars: str, *, dark: bool) -> T
 
 def ensure_readable_contrast(colour: Color, background: Color) -> Color:
     """Lighten or darken a colour just enough to be readable on `background`."""
-    extreme = max(BLACK, WHITE, key=lambda candidate: contrast_ratio(candidate, background))
+    extreme = _choose_black_or_white(background)
     steps = (colour.blend(extreme, step / 20) for step in range(20))
     return next((candidate for candidate in steps if contrast_ratio(candidate, background) >= MIN_CONTRAST), extreme)
 

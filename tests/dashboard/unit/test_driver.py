@@ -9,6 +9,7 @@ from textual.events import Paste
 
 from sot_tui.screens.internals import terminal_driver
 from sot_tui.screens.internals.key_parser import KeyParser
+from sot_tui.screens.internals.outer_colours import OuterColours
 from sot_tui.screens.internals.terminal_driver import TerminalDriver, UnbufferedTerminalWriter
 from tests.dashboard.unit.list_window import ignore
 
@@ -73,4 +74,5 @@ def test_driver_skips_frames_while_it_is_behind_and_survives_input_that_breaks_t
         driver.write("old")
     driver.draw_frame(None)
     assert set(queue.queue) == {"old", ""}
+    driver.outer_colours = OuterColours()
     assert driver._dispatch_parsed_input(parser, parser.feed("\x1b[9999999u")) is not parser

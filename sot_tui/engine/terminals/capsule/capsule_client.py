@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sot_tui.base.clock import Clock
+    from sot_tui.wake.default_colours import DefaultColours
     from sot_tui.wake.terminal import ScreenSnapshot
 
 RESPONSE_TIMEOUT_SECS = 2.0
@@ -288,6 +289,10 @@ class CapsuleClient:
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
         """Resize the terminal. Return an error message, or "" on success."""
         return await self._send_command("resize", cols=columns, lines=lines, who=who)
+
+    async def set_colours(self, colours: DefaultColours) -> None:
+        """Set the colours that the terminal reports. An older capsule refuses, and goes on reporting dark ones."""
+        await self._send_command("colours", **colours._asdict())
 
     async def request_agent_stop(self, reason: str) -> str:
         """Request that the agent stop, and return an error message or "".

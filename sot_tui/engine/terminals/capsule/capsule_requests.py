@@ -16,6 +16,7 @@ from sot_tui.base import processes
 from sot_tui.engine.terminals.capsule import capsule_protocol, keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.last_screen import encode_screen_metadata
+from sot_tui.wake.default_colours import THEME_UPDATES, DefaultColours
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -93,6 +94,7 @@ class CapsuleRequestHandler:
             "type": self._handle_raw_input,
             "take_back": self._handle_take_back,
             "resize": self._handle_resize,
+            "colours": self._handle_colours,
             "end": self._handle_stop,
         }
 
@@ -389,6 +391,18 @@ class CapsuleRequestHandler:
         lines = capsule_protocol.get_int(message, "lines", *capsule_protocol.LINES)
         self._run.resize(columns, lines, capsule_protocol.get_string(message, "who", "")[:_REASON_LIMIT])
         yield {"cols": columns, "lines": lines}
+
+    def _handle_colours(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+        colours = DefaultColours(*(capsule_protocol.get_string(message, name) for name in DefaultColours._fields))
+        if not colours.is_valid:
+            raise capsule_protocol.MalformedCapsuleMessage("a colour is six hexadecimal digits")
+        run = self._run
+        if colours != run.emulation.colours:
+            run.emulation.colours = colours
+            # An editor that the agent has opened would take the report for keys.
+            if THEME_UPDATES in run.get_screen_snapshot().modes and run.child.is_reading_terminal():
+                self._write_to_agent(colours.format_theme_report().encode())
+        yield {}
 
     def _handle_stop(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         self._run.request_stop(capsule_protocol.get_string(message, "reason", "")[:_REASON_LIMIT])

@@ -13,6 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes
+from sot_tui.wake.default_colours import DARK
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 
 if TYPE_CHECKING:
@@ -56,6 +57,7 @@ class QueuedEmulator:
         self._model = make(columns, lines, HISTORY_LINES)
         self._queue: deque[bytes | tuple[int, int]] = deque()
         self._deferred: list[tuple[bytes, float]] = []
+        self.colours = DARK
         self.lag = 0
         """Bytes read from the agent but not yet fed to the emulator."""
         self.error_count = 0
@@ -124,6 +126,7 @@ class QueuedEmulator:
         return replies
 
     def _feed_chunk(self, data: bytes, now: float) -> bytes:
+        self._model.colours = self.colours
         self._model.feed(data, now)
         return self._model.take_replies()
 

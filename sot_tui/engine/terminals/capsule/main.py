@@ -23,6 +23,7 @@ from sot_tui.base import paths, processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
+from sot_tui.engine.terminals import stored_colours
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, run_folder, systemd_scope
 from sot_tui.engine.terminals.capsule.agent_process import AgentProcess, find_program
 from sot_tui.engine.terminals.capsule.agent_run import AgentRun
@@ -274,6 +275,7 @@ def _start_agent(
     run = AgentRun(
         clock, child, QueuedEmulator(*size), run_writer.create_recorder(clock, *size), run_writer, record, size
     )
+    run.emulation.colours = stored_colours.read_colours(disk, environ)
     line = json.dumps({"pid": identity.pid, "start": identity.start, "run": args.run})
     return CapsuleLoop(run, listener, identity), socket_path, CapsuleStartReport(0, line)
 
