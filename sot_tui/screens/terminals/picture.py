@@ -14,11 +14,12 @@ from textual.message import Message
 from textual.widget import Widget
 
 from sot_tui.base.errors import SotError
-from sot_tui.screens import actions, themes
+from sot_tui.screens import actions
 from sot_tui.screens.internals.widgets import refresh_changed_lines
 from sot_tui.screens.terminals import cells
 from sot_tui.screens.terminals.search_matches import SearchResults, TerminalSearchMatch
 from sot_tui.screens.terminals.viewport import CellPosition, Viewport, fit_rows, get_screen_row, view_end_of_screen
+from sot_tui.screens.terminals.window_colours import get_window_palette
 from sot_tui.screens.terminals.wrapping import BEYOND_ROW, CellRow, ShownLine, TerminalRow
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
@@ -127,6 +128,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """The index after the scrollback's last row, which is that of the screen's first row."""
         self._queued_scroll_lines = 0
         """Lines of scrolling that have been requested but not applied yet."""
+        self._is_scroll_outdated = False
+        """Whether the rows were numbered anew, for another width, while the user was scrolled up."""
         self._is_applying_scroll = False
         self._search_results = SearchResults()
         self._selected_range: tuple[CellPosition, CellPosition] | None = None
@@ -248,8 +251,10 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     def _set_screen_snapshot(self, screen: ScreenSnapshot) -> None:
         previous = self._screen
         self._screen = screen
+        if previous is None or (previous.columns, previous.lines) != (screen.columns, screen.lines):
+            self._history_cache.clear()  # a resize rewraps the scrollback, or takes rows back from it
         if previous is None or previous.columns != screen.columns:
-            self._history_cache.clear()  # scrollback rows depend on the screen's width
+            self._is_scroll_outdated = self._scroll_top is not None
             self._search_results = SearchResults()
         # The selection is stored by widget line. Unless the user has scrolled up, new output changes the text under it.
         have_rows_changed = previous is not None and previous.rows is not screen.rows
@@ -377,7 +382,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         overlays = [
             cells.StyledColumnRange(start, end, self._get_highlight_style(kind)) for start, end, kind in highlights
         ]
-        palette = None if self.app.native_ansi_color else themes.get_terminal_palette_for_theme(self.app.current_theme)
+        palette = get_window_palette(self.app)
         return cells.render_row(row or (), width, palette, overlays)
 
     def _get_highlight_style(self, kind: str) -> Style:
@@ -489,6 +494,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     async def _fetch_history(self, viewer: TerminalViewer, top: int | None = None) -> None:
         """Update the scrollback's size, and fetch the uncached rows of the page at `top`, or of the one in view."""
+        if self._is_scroll_outdated:
+            await self._follow_reflow(viewer)
         top = self._scroll_top if top is None else max(top, self._history_start)
         visible = range(0) if top is None else range(top, top + self.size.height)
         # If no row is missing, a request beyond the end fetches only the scrollback's size.
@@ -503,6 +510,14 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._history_cache |= dict(enumerate(rows, history.start))
         if self._scroll_top is not None:
             self._scroll_top = max(self._scroll_top, self._history_start)
+
+    async def _follow_reflow(self, viewer: TerminalViewer) -> None:
+        """Stay at the same share of the scrollback, which now has another number of rows."""
+        self._is_scroll_outdated = False
+        history = await viewer.read_scrollback(_BEYOND_HISTORY, 0)
+        if self._scroll_top is not None:
+            share = (self._scroll_top - self._history_start) / max(1, self._screen_start - self._history_start)
+            self._scroll_top = history.first + int(min(1, share) * (history.total - history.first))
 
     # -- searching ---------------------------------------------------------------------------------------------------
 
