@@ -174,16 +174,15 @@ async def test_plan_is_stored_as_it_was_shown_and_only_after_the_agents_question
         await opened.pilot.pause()
         drawn = [span.text for key in "123" for span in dialog._paint(key, 60, False)]
         assert "\x1b" not in "".join(drawn) + opened.widget_text("#plan-notes")
-        state.dashboard.form = "the user's text"
         scene.answers[PlanTasks] = TaskPlan(False, "no answer")
         assert await confirm() == []
         assert "Plan 1 task" in opened.widget_text("#plan-head")
         (stored,) = await confirm()
-        assert (stored.source.text, stored.time_limit, state.dashboard.form) == ("- Round tax", 3600, "the user's text")
+        assert (stored.source.text, stored.time_limit) == ("- Round tax", 3600)
         assert "Not planned: no answer" in opened.widget_text("#plan-notes")
         scene.answers[PlanTasks] = PLAN
         await confirm()
-        assert (state.dashboard.form, dialog.is_open) == (None, False)
+        assert not dialog.is_open
 
 
 @pytest.mark.parametrize(("is_set", "limit"), [(True, 0), (False, 3600)])

@@ -215,6 +215,12 @@ def test_spawn_refuses_a_root_that_has_a_workspace(
     assert not daemon.asks("workspace.create")
 
 
+def test_spawn_refuses_a_shared_root_whose_first_agent_has_ended(session, daemon, docs):
+    daemon.has(docs, label="Docs", phase="ended_no_respawn")
+    daemon.has(docs, label="Docs~2")
+    assert "already has the agent 'Docs~2'" in spawn(session, docs).message
+
+
 def test_spawn_never_reuses_a_handle_that_has_a_registry_row(session: FakeSession, daemon: Daemon, docs: Path) -> None:
     """NAM-17: a registered handle stays taken, however old its entry is."""
     session.write_registry({"me": None, "Docs-Box-A": session.entry(root=str(docs), last_seen="")})
