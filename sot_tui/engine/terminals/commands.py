@@ -24,11 +24,11 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.prompts.prompt_intake import send_first_task
 from sot_tui.engine.terminals import launch, new_row, sharing, start_checks
+from sot_tui.engine.terminals.capsule.side_shells import can_take_command
 from sot_tui.engine.terminals.environment import agent_environment, agent_shell, environment_origin
 from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalRequestRefused
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.engine.terminals.side_shells import can_take_command
 from sot_tui.engine.terminals.starting import build_refusal_result, log_warnings, start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster

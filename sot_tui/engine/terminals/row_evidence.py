@@ -20,8 +20,8 @@ from sot_tui.agents.report import DONE, NO_REPORT, REPORT, SCREEN, WORKING, Stat
 from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
+from sot_tui.engine.terminals.capsule.side_shells import name_running_command
 from sot_tui.engine.terminals.row import RUNNING_PHASES, Row, TerminalPhase
-from sot_tui.engine.terminals.side_shells import name_running_command
 from sot_tui.engine.turns.outcomes import TurnOutcomes
 from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.values import RowSnapshot

@@ -16,8 +16,8 @@ from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
 from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
-from sot_tui.engine.terminals import row_handles, side_shells, start_checks
-from sot_tui.engine.terminals.capsule import capsule_start
+from sot_tui.engine.terminals import row_handles, start_checks
+from sot_tui.engine.terminals.capsule import capsule_start, side_shells
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_manager import CapsuleManager
 from sot_tui.engine.terminals.row import (
