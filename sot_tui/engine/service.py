@@ -51,7 +51,8 @@ from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.reviews import commands as git_commands
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup, priority
-from sot_tui.engine.terminals import colour_commands, commands as row_commands
+from sot_tui.engine.terminals import commands as row_commands
+from sot_tui.engine.terminals.colours import commands as colour_commands
 from sot_tui.engine.terminals.recognition import service as recognition
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns import on_change, turn_numbers

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
+from sot_tui.wake.buffer.input_start import LineBeforeInput
+from sot_tui.wake.buffer.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE, ORIGIN, WRAP
 from sot_tui.wake.default_colours import DARK, THEME_UPDATES, format_x11_colour
-from sot_tui.wake.input_start import LineBeforeInput
-from sot_tui.wake.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE, ORIGIN, WRAP
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sot_tui.wake.grid import ScreenGrid
+    from sot_tui.wake.buffer.grid import ScreenGrid
 
 FOCUS = 1004
 """Mode: the program wants focus events."""

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from sot_tui.wake.buffer.grid import ScreenGrid
+from sot_tui.wake.buffer.movements import CURSOR
+from sot_tui.wake.buffer.screen_rows import history_entry_to_row, resize_row
 from sot_tui.wake.cells import Cell, CellPalette
-from sot_tui.wake.grid import ScreenGrid
-from sot_tui.wake.movements import CURSOR
-from sot_tui.wake.screen_rows import history_entry_to_row, resize_row
 from sot_tui.wake.sequences import NON_DRAWING_SEQUENCE, SequenceInterpreter
 from sot_tui.wake.tokens import OutputTokenizer
 

@@ -7,7 +7,7 @@ import pexpect
 import pytest
 
 from sot_tui.base.disk import Disk
-from sot_tui.engine.terminals.stored_colours import read_colours, store_colours
+from sot_tui.engine.terminals.colours.stored_colours import read_colours, store_colours
 from sot_tui.wake.default_colours import DARK
 from tests.support.polling import until
 from tests.terminals.capsule.test_lane import lane_to, see

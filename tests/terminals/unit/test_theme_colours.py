@@ -9,7 +9,7 @@ from textual.theme import BUILTIN_THEMES
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.engine.terminals.stored_colours import read_colours, store_colours
+from sot_tui.engine.terminals.colours.stored_colours import read_colours, store_colours
 from sot_tui.screens import themes
 from sot_tui.screens.internals.key_parser import KeyParser
 from sot_tui.screens.internals.outer_colours import OuterColours

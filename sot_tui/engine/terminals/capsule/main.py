@@ -23,7 +23,6 @@ from sot_tui.base import paths, processes
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.process_proof import UNREADABLE_FIELD, SystemProcessInfo
-from sot_tui.engine.terminals import stored_colours
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, run_folder, systemd_scope
 from sot_tui.engine.terminals.capsule.agent_process import AgentProcess, find_program
 from sot_tui.engine.terminals.capsule.agent_run import AgentRun
@@ -31,6 +30,7 @@ from sot_tui.engine.terminals.capsule.capsule_loop import CapsuleLoop
 from sot_tui.engine.terminals.capsule.capsule_requests import CapsuleIdentity
 from sot_tui.engine.terminals.capsule.emulation import QueuedEmulator
 from sot_tui.engine.terminals.capsule.orphans import stop_orphaned_agent
+from sot_tui.engine.terminals.colours import stored_colours
 
 EXIT_REFUSED = 69
 EXIT_ROW_LOCKED = 70

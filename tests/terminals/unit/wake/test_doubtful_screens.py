@@ -7,8 +7,8 @@ import pytest
 from sot_tui.agents.input_boxes import STYLES
 from sot_tui.wake import cells, dialog, input_box, passthrough, pastes, prompt
 from sot_tui.wake.asciicast import parse_asciicast
+from sot_tui.wake.buffer.grid import ScreenGrid
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog, parse_dialog
-from sot_tui.wake.grid import ScreenGrid
 from sot_tui.wake.policy import WakeAction
 from sot_tui.wake.prompt import WAKE_BOX, InputBoxAvailability
 from sot_tui.wake.replay import RecordingPlayer

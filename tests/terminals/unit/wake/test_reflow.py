@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.wake import scrollback
+from sot_tui.wake.buffer import scrollback
 from sot_tui.wake.cells import join_cell_text
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.terminals.unit.wake.test_terminal import rows

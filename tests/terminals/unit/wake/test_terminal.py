@@ -7,9 +7,9 @@ import sys
 
 import pytest
 
+from sot_tui.wake.buffer.grid import ScreenGrid
+from sot_tui.wake.buffer.movements import KEYPAD
 from sot_tui.wake.cells import BLANK, Cell
-from sot_tui.wake.grid import ScreenGrid
-from sot_tui.wake.movements import KEYPAD
 from sot_tui.wake.sequences import MOUSE_SGR, PASTE
 from sot_tui.wake.terminal import ScreenSnapshot, TerminalEmulator
 

@@ -7,7 +7,7 @@ import asyncio
 from sot_tui.engine.command_types.command import CommandOutcome
 from sot_tui.engine.command_types.terminals import SetTerminalColours
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.terminals import stored_colours
+from sot_tui.engine.terminals.colours import stored_colours
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.wake.default_colours import DefaultColours
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.wake.reflow import group_rows_by_line, join_rows, measure_text
+from sot_tui.wake.buffer.reflow import group_rows_by_line, join_rows, measure_text
 
 if TYPE_CHECKING:
+    from sot_tui.wake.buffer.grid import ScreenGrid
     from sot_tui.wake.cells import Cell
-    from sot_tui.wake.grid import ScreenGrid
 
 
 class LineBeforeInput(NamedTuple):

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from pyte.screens import Screen
 
 if TYPE_CHECKING:
+    from sot_tui.wake.buffer.screen_rows import GridRow
     from sot_tui.wake.cells import CellPalette, CellStyle
-    from sot_tui.wake.screen_rows import GridRow
 
 CURSOR_KEYS = 1
 """DEC private mode: the arrow keys send application sequences (DECCKM)."""

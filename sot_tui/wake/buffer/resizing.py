@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.wake.buffer.reflow import rewrap_screen
+from sot_tui.wake.buffer.screen_rows import GridRow, resize_row
 from sot_tui.wake.cells import BLANK
-from sot_tui.wake.reflow import rewrap_screen
-from sot_tui.wake.screen_rows import GridRow, resize_row
 
 if TYPE_CHECKING:
-    from sot_tui.wake.scrollback import Scrollback
+    from sot_tui.wake.buffer.scrollback import Scrollback
 
 
 class ScreenContents(NamedTuple):

@@ -10,9 +10,15 @@ from collections import deque
 from itertools import islice
 from typing import Final
 
+from sot_tui.wake.buffer.reflow import rewrap_line
+from sot_tui.wake.buffer.screen_rows import (
+    GridRow,
+    HistoryEntry,
+    fits_in_row,
+    history_entry_to_row,
+    row_to_history_entry,
+)
 from sot_tui.wake.cells import CellPalette
-from sot_tui.wake.reflow import rewrap_line
-from sot_tui.wake.screen_rows import GridRow, HistoryEntry, fits_in_row, history_entry_to_row, row_to_history_entry
 
 _MAX_DISTINCT_CELLS = 8192
 """How many distinct cells the rows may keep alive: about 2 MiB."""

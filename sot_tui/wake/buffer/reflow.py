@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.wake.buffer.screen_rows import GridRow
 from sot_tui.wake.cells import BLANK
-from sot_tui.wake.screen_rows import GridRow
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -15,8 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyte.screens import Cursor
 
-from sot_tui.wake.cells import BLANK, WIDTHS, Cell, CellPalette
-from sot_tui.wake.movements import (
+from sot_tui.wake.buffer.movements import (
     CURSOR,
     CURSOR_KEYS,
     INSERT,
@@ -27,9 +26,10 @@ from sot_tui.wake.movements import (
     CursorMovements,
     SavedCursor,
 )
-from sot_tui.wake.resizing import ScreenContents, ScreenResizer
-from sot_tui.wake.screen_rows import GridRow, LazyGridRow, erase_split_wide_char, snapshot_row
-from sot_tui.wake.scrollback import Scrollback
+from sot_tui.wake.buffer.resizing import ScreenContents, ScreenResizer
+from sot_tui.wake.buffer.screen_rows import GridRow, LazyGridRow, erase_split_wide_char, snapshot_row
+from sot_tui.wake.buffer.scrollback import Scrollback
+from sot_tui.wake.cells import BLANK, WIDTHS, Cell, CellPalette
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -1,0 +1,1 @@
+"""The colours that terminals report to their programs."""

@@ -1,0 +1,1 @@
+"""The terminal emulator's screen and scrollback, and what output and resizes do to them."""
