@@ -37,11 +37,13 @@ def replace_model(definition: AgentDefinition, argv: Sequence[str], choice: Mode
     options = definition.options
     if choice is None or not choice.is_valid or not options.model:
         return tuple(argv)
-    argv = (*arguments.strip_options(definition, argv, options.model), options.model.split()[0], choice.model)
+    parsed = arguments.parse_arguments(definition, argv)
+    if [argument.value for argument in parsed if argument.matches_any_option(options.model)] != [choice.model]:
+        argv = (*arguments.strip_options(definition, argv, options.model), options.model.split()[0], choice.model)
     if choice.effort and options.effort:
         option, _, setting = options.effort.split()[0].partition("=")
         argv = (*arguments.strip_options(definition, argv, options.effort), option, f"{setting}={choice.effort}")
-    return argv
+    return tuple(argv)
 
 
 def read_choice_from_screen(definition: AgentDefinition, lines: Sequence[str]) -> ModelChoice | None:
