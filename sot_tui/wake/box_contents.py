@@ -58,7 +58,7 @@ class BoxContents:
         if _list_letters(self.screen.rows[box.first][box.left : self.screen.cursor_x]):
             return False
         lines = self.read_lines()
-        shown = " ".join(lines).strip()
+        shown = " ".join(map(str.strip, lines)).strip()  # a hint may be wrapped
         if not shown:
             # Where nothing marks the box's end, only the hint proves that no text follows an empty first line.
             return not box.may_go_on and (box.first == box.last or self._has_only_spare_rows())

@@ -1,8 +1,11 @@
 """A screen is believed only once it shows the last input, or the agent has had its time to draw."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS, SILENT_SECS, InputEcho
+from sot_tui.engine.terminals.capsule.input_watch import InputWatch
 from sot_tui.wake.terminal import TerminalEmulator
 
 UP = b"\x1b[A"
@@ -49,3 +52,12 @@ def test_rewrapped_line_is_not_taken_for_the_typed_text(columns):
     assert not echo.is_shown(terminal.snapshot(0), 1)
     terminal.feed(b"!", 0)
     assert echo.is_shown(terminal.snapshot(0), 1)
+
+
+def test_resized_screen_is_doubted_until_the_agent_prints():
+    watch = InputWatch(SimpleNamespace(monotonic=lambda: 5.0), SimpleNamespace(is_reading_terminal=lambda: True))
+    screen = TerminalEmulator(40, 3).snapshot(0)
+    watch.record_resize()
+    assert watch.read_intake(screen, 0).obstacle
+    watch.record_output()
+    assert not watch.read_intake(screen, 0).obstacle

@@ -5,10 +5,14 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.agents import catalog
 from sot_tui.agents.input_boxes import SHELL_MODE, STYLES
+from sot_tui.engine.prompts.keyboard import is_at_empty_input_box
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.wake import input_box
 from sot_tui.wake.input_box import DIALOG, DRAFT, NO_BOX, WORKING
 from sot_tui.wake.replay import RecordingPlayer
+from sot_tui.wake.sequences import PASTE
 from sot_tui.wake.terminal import TerminalEmulator
 
 DATA = Path(__file__).parents[3] / "data"
@@ -142,3 +146,9 @@ def test_codex_on_its_list_of_tasks_says_how_to_go_on(heading):
     terminal.feed(f"  {heading}\r\n  No tasks yet".encode(), 0.0)
     reason = input_box.why_not_ready_for_prompt(terminal.snapshot(0.0), STYLES["codex"])
     assert reason.startswith("Codex shows its list of tasks")
+
+
+def test_hint_that_wraps_in_a_narrow_terminal_is_no_draft():
+    rows = ["", "▄" * 38, " > \x1b[7m \x1b[m Type your message or", "   @path/to/file", "▀" * 38, " workspace"]
+    screen = draw({"size": (38, 10), "cursor": (3, 2, False), "rows": rows})._replace(modes=frozenset({PASTE}))
+    assert is_at_empty_input_box(TerminalSnapshot(screen, "ready", 0, False), catalog.BUILT_IN["gemini"])
