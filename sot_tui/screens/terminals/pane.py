@@ -368,7 +368,7 @@ class AgentPane(Horizontal):
             return f"{max(1, snapshot.lag // _BYTES_PER_KIB)} KiB behind"
         if terminal.is_typing or shown.question or not terminal.hides_top_of_screen:
             return ""
-        return "more above ↑" if self.is_entered else f"more above: {actions.key_label_for('scroll_back')}"
+        return "more above ↑" if self.is_entered else f"more above ({actions.key_label_for('scroll_back')})"
 
     def _draw_bottom_panel(self, fleet: Fleet, width: int) -> None:
         """List the agent's changed files and, unless a placeholder is shown, its recent messages."""

@@ -121,8 +121,10 @@ class GridTile(Vertical):
             note = f"{pluralize(view.rows_scrolled_up, 'line')} back"
         elif view.is_typing:
             note = "typing"
-        elif view.hides_top_of_screen:
+        elif view.hides_top_of_screen and self.has_class("here"):
             note = f"more above: {key_label_for('zoom', KeyContext.WALL)} zooms"
+        elif view.hides_top_of_screen:
+            note = "scroll for more ↑"
         else:
             note = ""
         if note != self._note:

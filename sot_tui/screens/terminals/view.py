@@ -249,7 +249,7 @@ class TerminalView(AutoConnectingTerminalView):
         """Send the next item of the queue. Return why the terminal refused it, or "" if it was accepted."""
         item = pending.popleft()
         if isinstance(item, _ResizeRequest):
-            return await viewer.resize(*item)
+            return await self._resize_without_loss(viewer, item)
         if isinstance(item, MouseInput):
             return await viewer.send_mouse_event(item)
         if isinstance(item, str):
@@ -261,6 +261,15 @@ class TerminalView(AutoConnectingTerminalView):
             if isinstance(key, KeyPress):
                 pressed.append(key)
         return await viewer.send_keys(pressed)
+
+    async def _resize_without_loss(self, viewer: TerminalViewer, request: _ResizeRequest) -> str:
+        """Resize the terminal. A shell that an old release started keeps its width, since narrowing would cut it."""
+        columns = request.columns
+        if self.row and not self.row.is_agent:  # an agent draws its text again
+            snapshot = self.snapshot or await viewer.fetch_screen_snapshot()
+            if not snapshot.reflows:
+                columns = max(columns, snapshot.screen.columns)
+        return await viewer.resize(columns, request.lines, request.owner)
 
     # -- the mouse ---------------------------------------------------------------------------------------------------
 

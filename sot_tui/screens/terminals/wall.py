@@ -117,6 +117,10 @@ class TerminalGridScreen(BaseScreen[None]):
         for at, tile in enumerate(self._tiles):
             key = shown[at] if at < len(shown) else ""
             tile.display = bool(key)
+            # The last tile takes what is left of its row.
+            span = self._grid_columns * grid_rows - at if at == len(shown) - 1 else 1
+            if tile.styles.column_span != span:
+                tile.styles.column_span = span
             tile.show_agent(self.machine_state.find_agent_list_entry(key), size, is_selected=key == self.selected)
         self._follow_typed_terminal()
 

@@ -128,10 +128,13 @@ def _wrap_printed_line(rows: tuple[TerminalRow, ...], width: int) -> list[tuple[
     for start, end in _choose_filler_to_drop(text, width):
         text = text[:start] + text[end:]
         del cells[start:end], offsets[start:end]
-    return [
-        ((BLANK,) * indent + tuple(cells[start:end]), [offsets[start]] * indent + offsets[start:end])
-        for indent, start, end in _break_between_words(text, width)
-    ]
+    # A background that reaches the terminal's edge, as in a diff or behind a prompt, reaches that of each piece.
+    padding = (Cell(" ", bg=cells[-1].bg),)
+    pieces: list[tuple[CellRow, Sequence[int]]] = []
+    for indent, start, end in _break_between_words(text, width):
+        piece = padding * indent + tuple(cells[start:end])
+        pieces.append((piece + padding * (width - len(piece)), [offsets[start]] * indent + offsets[start:end]))
+    return pieces
 
 
 def _choose_filler_to_drop(text: str, width: int) -> list[tuple[int, int]]:

@@ -182,6 +182,23 @@ async def test_paging_searching_and_copying_miss_nothing_in_wrapped_rows():
         assert rows[42] in view.unwrapped_text
 
 
+async def test_shell_of_an_old_release_is_wrapped_and_not_narrowed():
+    scene = wide_scene(f"{'word ' * 20}port 18771")
+    scene.make_peers("api")
+    viewer = scene.viewers["api"]
+    fetch = viewer.fetch_screen_snapshot
+
+    async def fetch_as_released():
+        return (await fetch())._replace(reflows=False)
+
+    viewer.fetch_screen_snapshot = fetch_as_released
+    async with open_scene(scene) as one:
+        await type_to(one, "api")
+        await press(one, "x")
+        assert (typed(one, "api"), size_of(one, "api")) == ("x", (120, 36))
+        assert "port 18771" in one.screen_text()
+
+
 async def test_double_click_copies_a_word():
     async with open_scene(wide_scene("see src/shop.py:12 now")) as one:
         await press(one, "enter")
