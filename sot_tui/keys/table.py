@@ -661,7 +661,7 @@ _ACTIONS = (
         "discard",
         ("D",),
         "",
-        "Press Discard, when you end an agent that has a worktree.",
+        "Press Discard when you end an agent that has a worktree, or Share when you resume in a folder that is in use.",
         gives_way=True,
     ),
     UserAction(KeyContext.CONFIRM, "back", ("escape", "n"), "cancel", "Cancel; nothing changes."),

@@ -273,7 +273,8 @@ class SotApp(PatchedApp):
             return False
         if isinstance(event, MouseEvent):
             return True
-        return self.nav.router.can_take_key_at_once()
+        follows_click = self.dashboard.clicked_at == self.dashboard.typed_at  # the click may still switch terminals
+        return self.nav.is_typing_into_agent_terminal and not follows_click and not self._get_tasks_blocking_next_key()
 
     async def _deliver_input_event(self, event: Event) -> None:
         """Send an input event to the agent terminal that the user is typing in, or else let Textual handle it."""

@@ -58,12 +58,6 @@ class KeyRouter:
             tasks.add(view.id)
         return tasks
 
-    def can_take_key_at_once(self) -> bool:
-        """Return whether a key may go to the terminal without waiting for the screens to become idle."""
-        dashboard = self._machine_state.dashboard
-        follows_click = dashboard.clicked_at == dashboard.typed_at  # the click may be about to switch terminals
-        return self._typing.has_keyboard and not follows_click and not self.get_tasks_blocking_next_key()
-
     def _get_workers_opening_a_screen(self) -> set[object]:
         app = self._screen.app
         running: set[object] = {worker for worker in app.workers if worker.group == OPENING and not worker.is_finished}

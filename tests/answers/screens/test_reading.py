@@ -136,8 +136,10 @@ async def test_dialog_cannot_be_answered_if_its_agent_or_terminal_may_have_moved
         assert "numbers please" not in pane._format_recent_messages(state.find_agent_list_entry("api-box"), 80).plain
 
 
-@pytest.mark.parametrize("command", ["make" + " target" * 14, "make\n   " * 30], ids=["too wide", "too long"])
-async def test_partly_cut_off_dialog_does_not_count_as_read(command):
+@pytest.mark.parametrize(
+    ("command", "is_whole"), [("make" + " target" * 14, True), ("make\n   " * 30, False)], ids=["wrapped", "too long"]
+)
+async def test_dialog_counts_as_read_only_if_none_of_it_is_cut_off(command, is_whole):
     scene = Scene({"api": "? make"})
     scene.viewers["api"] = terminal(permission_dialog(command, 120), (120, 12))
     async with open_scene(scene, WIDE) as one:
@@ -147,7 +149,8 @@ async def test_partly_cut_off_dialog_does_not_count_as_read(command):
         redraw(one, "api-box")
         await one.pilot.pause()
         assert pane.shown_question.question
-        assert not pane.shown_question.fully_visible
+        assert pane.shown_question.fully_visible == is_whole
+        assert one.screen_text().count("target") == command.count("target")
 
 
 async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):

@@ -21,7 +21,9 @@ size began
 while read -r line; do eval "$line"; done
 """
 PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 60", (200, 60): "50 120"}
-"""For each window, what `stty size` says in a terminal that is typed into."""
+"""For each window, what `stty size` says in a new terminal."""
+TILES = {(50, 20): "6 48", (80, 24): "19 38", (120, 40): "35 58", (200, 60): "55 98"}
+"""The same for one of two tiles."""
 F12 = "\x1b[24~"
 TYPING = "back to the list"
 
@@ -106,7 +108,7 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     do("Enter", "watched at")
     terminal.wait_for_text("back to the grid")
     terminal.send("size typed\r")
-    terminal.wait_for_text(f"typed at {PANES[size]}.")
+    terminal.wait_for_text(f"typed at {TILES[size]}.")
     do("F12", "back to the grid")
     do("w", "esc back")
 
@@ -114,7 +116,8 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     do("!", "! shell", from_width=200)
     terminal.wait_for_text(TYPING)
     terminal.send('echo "in $PWD $(stty size)"\r')
-    terminal.wait_for_text(f"in {machine.project} {PANES[size]}")
+    shell_size = TILES[size] if size[0] >= 120 else PANES[size]
+    terminal.wait_for_text(f"in {machine.project} {shell_size}")
     terminal.send("exit\r")
     terminal.wait_for_text("▌● Api")
     terminal.wait_for_text("Inactive ─")
@@ -133,6 +136,7 @@ def test_each_key_in_a_burst_goes_where_the_keys_before_it_led(machine, window):
     has_got = listening(machine, terminal)
     terminal.send(f"\rquit\x1b\rrm\x1bf\x1dp\r next{F12}!echo $((6 * 7)) in the shell\r")
     terminal.wait_for_text("42 in the shell")
+    terminal.send(F12)
     terminal.wait_for_text("Api *")
     has_got("quit\x1b\rrm\x1bf next")  # to Textual, Alt+Enter is Enter and Alt+F is Ctrl+Right
 
@@ -164,7 +168,7 @@ def test_input_method_composes_at_the_input_of_an_agent_that_hides_its_cursor(ma
     terminal = window(120, 40)
     started(machine, "sh", "-c", r"printf '\033[?25l\033[5;15Hinput>'; read x")
     terminal.wait_for_text("input>")
-    for keys, place in ((["Enter"], "80,6"), (["F12", "Z"], "20,6")):
+    for keys, place in ((["Enter"], "46,6"), (["F12", "Z"], "20,6")):
         terminal.press(*keys)
         terminal.until(
             lambda at=place: f"{terminal.tmux_variable('cursor_x')},{terminal.tmux_variable('cursor_y')}" == at, place

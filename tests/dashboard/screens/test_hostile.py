@@ -295,7 +295,7 @@ def test_modules_pass_text_to_widgets_only_as_content_objects(path: Path) -> Non
                 if isinstance(target, ast.Attribute) and not ast.unparse(target).startswith("self._form.")
             }
             titled = named & {"border_title", "border_subtitle", "label"}
-            made = _is_content_or_none(node.value) or path.name == "wall.py"  # whose titles are tried above
+            made = _is_content_or_none(node.value) or path.name == "tile.py"  # whose titles are tried above
             assert not titled or made, "a title is a Content"
 
 

@@ -204,13 +204,13 @@ async def test_key_waits_a_limited_time_for_the_screen_that_the_previous_key_ope
 
 
 async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(monkeypatch):
-    monkeypatch.setattr("sot_tui.screens.terminals.wall.MAX_TILES", 2)
+    monkeypatch.setattr("sot_tui.screens.terminals.wall.TerminalGridScreen.TILE_COUNT", 2)
     scene = Scene({"api": f"? {HOSTILE}", "docs": "-"})
     change_row(scene, "api", title=HOSTILE)
     async with open_scene(scene, (50, 14)) as opened:
         state = opened.app.machine_state
         state.dashboard.marked.add(opened.id_of("docs-box"))
-        await opened.app.push_screen(TerminalGridScreen(state, "", ()))
+        await opened.app.push_screen(TerminalGridScreen(state, opened.nav.terminal, "", ()))
         await opened.until(lambda: state.dashboard.last_outcome and "docs" in state.dashboard.last_outcome.message)
         tile = opened.app.screen.query_one(".asks")
         assert (tile.border_title.count("␛"), "\x1b" in tile.border_title) == (2, False)

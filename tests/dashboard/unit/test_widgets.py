@@ -98,7 +98,7 @@ async def test_display_keeps_nothing_of_the_previous_terminal_after_a_switch():
         first = open_terminal(b"first")
         second = open_terminal(b"second" + b"\r\n" * 5)
         await pilot.pause()
-        await display._scroll_to_row(0)
+        await display._scroll_by_lines(-99)
         assert display.visible_text == "second"
         display.show_static_screen(None)
         second.change()

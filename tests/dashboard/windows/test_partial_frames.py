@@ -44,11 +44,11 @@ def wait_for_exact_log(terminal, end):
             len(found) > 10
             and [match[2] for match in found] == [log_line(number) for number in range(end - len(found), end)]
             and len({len(match[1]) for match in found}) == 1
-            and sum("api" in match[1] for match in found) == 1
+            and len(re.findall(r"^[^│\n]*api[^│\n]*│", screen, re.MULTILINE)) == 1
             and "scribble" not in screen
         )
 
-    terminal.until(is_exact, f"the log up to line {end - 1}, beside the list")
+    terminal.until(is_exact, f"the log up to line {end - 1}, beside the rail")
 
 
 def scribble(terminal):
