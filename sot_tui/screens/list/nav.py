@@ -56,6 +56,7 @@ class AgentListScreen(BaseScreen[None]):
     KEY_CONTEXT = KeyContext.AGENTS
     HIDES_UNAVAILABLE_KEYS = True
     BLANK = True
+    USES_FOCUS_WITHIN = False
     AUTO_FOCUS = "#fleet"
 
     def __init__(self, machine_state: MachineState, connections: MachineConnections | None) -> None:
@@ -161,6 +162,10 @@ class AgentListScreen(BaseScreen[None]):
         self.get_cached_child("message", show.SanitizedTextWidget).set_class(self._cockpit.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
         self.answerer.record_question_shown_in_pane()
+
+    def should_postpone_frame(self) -> bool:
+        """After a switch, paint the new terminal in one frame, without an empty pane before it."""
+        return self.terminal.typing.expects_screen_at_once
 
     def show_push_notification_inline(self, words: str, *, succeeded: bool) -> bool:
         """Show a notification on the status line if a pop-up would cover a question or what the user is typing.
@@ -297,6 +302,8 @@ class AgentListScreen(BaseScreen[None]):
         if self.is_open:
             self._refresh_terminal_pane()
             self.update_key_hint_line()
+            if self._cockpit.is_typing:
+                self.paint_now()
 
     @on(TerminalView.Clicked)
     def _focus_terminal_on_click(self) -> None:

@@ -24,6 +24,7 @@ from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
 from sot_tui.screens.results.view import TaskResultView
 from sot_tui.screens.reviews import status_text
+from sot_tui.screens.terminals.divider import PaneDivider
 from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlacer, ShownQuestionState
 from sot_tui.screens.terminals.recent_messages import RECENT_MESSAGES, RecentMessages
@@ -94,7 +95,7 @@ class AgentPane(Horizontal):
         self._agent_scrolled_into_conversation = ""
         """The identity of the agent whose conversation is shown only because its terminal has no scrollback."""
 
-        self._divider = show.SanitizedTextWidget(id="divider")
+        self._divider = PaneDivider()
         self._header = show.SanitizedTextWidget(id="card")
         self._warning = show.SanitizedTextWidget(id="format-warning")
         """Says that the agent's screen or log is not understood."""
@@ -119,7 +120,6 @@ class AgentPane(Horizontal):
         self.question_shown_at = 0.0
         """Monotonic time at which the shown question last changed."""
         self._last_posted_state: object = None
-        self._last_divider_state: object = None
 
     def compose(self) -> ComposeResult:
         yield self._divider
@@ -391,19 +391,9 @@ class AgentPane(Horizontal):
 
     def _draw_divider(self, thick_rows: range) -> None:
         """Draw the line at the pane's left edge. `thick_rows` are rows of the window."""
-        is_beside_list = self.has_class("beside")
-        # Each kind of cell is a character and its style.
-        thin = ("│" if is_beside_list else " ", "$foreground 20%")
-        if self.is_entered:
-            thin = ("│", "$primary")
-        thick = ("┃" if is_beside_list else "▌", "$state-blocked")
-        pane_rows = self.region.line_range
-        state = (thin, thick, thick_rows, pane_rows)
-        if state == self._last_divider_state:
-            return
-        self._last_divider_state = state
-        cells = (thick if row in thick_rows else thin for row in pane_rows)
-        self._divider.set_content(Content("\n").join(Content.styled(character, style) for character, style in cells))
+        top = self.region.y if thick_rows else 0
+        thick_lines = range(thick_rows.start - top, thick_rows.stop - top)
+        self._divider.show_state(thick_lines, is_beside_list=self.has_class("beside"), is_entered=self.is_entered)
 
     def _publish_changes(self, shown: ShownQuestionState) -> None:
         """Set `shown_question`, and post `Changed` if the question, the connection or the view is not as before."""
@@ -411,7 +401,7 @@ class AgentPane(Horizontal):
             self.shown_question = shown
             self.question_shown_at = monotonic()
         view = self.view
-        connection = (view.is_live, view.is_opening, view.is_typing and view.snapshot and view.is_input_held())
+        connection = (view.is_live, view.is_opening, view.is_typing and view.is_input_held())
         state = (shown, connection, self.shows_conversation, self.shows_result)
         if state != self._last_posted_state:
             self._last_posted_state = state

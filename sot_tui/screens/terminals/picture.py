@@ -407,7 +407,6 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return False
 
     def on_resize(self) -> None:
-        self._painted = []
         self._selected_range = None
         self.repaint()
         self.post_message(self.Resized())

@@ -32,6 +32,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import DashboardState
 
 _ENTER = KeyPress("enter")
+_USUAL_OPENING_SECS = 0.1
+"""A terminal on this machine sends its first screen within this time."""
 
 
 class TerminalVisit(NamedTuple):
@@ -80,7 +82,7 @@ class TypingSession:
         self._has_switched = False
         """Whether the user has come from another terminal, and no key has reached this one yet."""
         self._is_mid_sentence = False
-        self._may_release_at = 0.0
+        self._began_at = 0.0
         self._was_done = True
 
     @property
@@ -105,7 +107,7 @@ class TypingSession:
         self.place = place
         self._has_switched = is_switch
         self._is_mid_sentence = False
-        self._may_release_at = monotonic() + guards.PAUSE_SECS
+        self._began_at = monotonic()
         self.ignores_keys_until = 0.0
         place.view.retry_connection()
         place.view.is_typing = can_type_to(self._dashboard, self._entry)
@@ -201,6 +203,10 @@ class TypingSession:
         view = self.place.view
         return view.is_opening or (self._has_switched and view.is_live and view.snapshot is None)
 
+    @property
+    def expects_screen_at_once(self) -> bool:
+        return self.is_waiting_for_screen and monotonic() - self._began_at < _USUAL_OPENING_SECS
+
     def send_first_key(self) -> None:
         """Call this once the view has switched to its terminal, since switching drops the queued input."""
         if self.first_key:
@@ -223,7 +229,8 @@ class TypingSession:
     def release_held_keys(self) -> bool:
         """Let the keys through to a dialog, if the user has had time to see it. Return whether they are free now."""
         place = self.place
-        if place is None or not place.view.is_typing or self._dashboard.typed_at < self._may_release_at:
+        is_too_soon = self._dashboard.typed_at < self._began_at + guards.PAUSE_SECS
+        if place is None or not place.view.is_typing or is_too_soon:
             return False
         if self.explain_held_keys():
             self._has_switched = False

@@ -59,6 +59,10 @@ def fit_rows(rows: Sequence[TerminalRow], first_row: int, columns: int, width: i
     """Return the lines for rows that have `columns` cells. A width of 0 means that the widget has no size yet."""
     if 0 < width < columns:
         return wrap_rows(rows, first_row, width)
+    return _list_unwrapped(rows, first_row)
+
+
+def _list_unwrapped(rows: Sequence[TerminalRow], first_row: int) -> list[ShownLine]:
     return [ShownLine(row.cells, number) for number, row in enumerate(rows, first_row)]
 
 
@@ -68,11 +72,26 @@ def view_end_of_screen(screen: ScreenSnapshot, width: int, height: int, end_row:
         has_room = screen.columns <= width and screen.lines <= height
         end_row = screen.lines if has_room else _find_last_used_row(screen) + 1
     rows = [get_screen_row(screen, row) for row in range(min(end_row, screen.lines))]
-    lines = fit_rows(rows, 0, screen.columns, width)
+    start = _find_first_row_in_reach(rows, height)
+    lines = _list_unwrapped(rows[:start], 0) + fit_rows(rows[start:], start, screen.columns, width)
     if len(lines) > height:
         lines = drop_blank_lines(lines, len(lines) - height)
     hidden = max(0, len(lines) - height)
     return Viewport(lines[hidden:], above=lines[:hidden])
+
+
+def _find_first_row_in_reach(rows: Sequence[TerminalRow], height: int) -> int:
+    """Return the row from which there is enough text to fill `height` lines. Those above it need not be wrapped."""
+    if len(rows) <= height:
+        return 0
+    filled = 0
+    for number in reversed(range(1, len(rows))):
+        begins_line = not rows[number - 1].wrapped
+        if begins_line and not is_row_blank(rows[number].cells):
+            filled += 1
+            if filled >= height:
+                return number
+    return 0
 
 
 def _find_last_used_row(screen: ScreenSnapshot) -> int:

@@ -13,10 +13,11 @@ from __future__ import annotations
 import re
 from bisect import bisect_left
 from functools import lru_cache
+from itertools import groupby
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.wake.cells import BLANK, Cell
+from sot_tui.wake.cells import Cell
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -69,9 +70,8 @@ class ShownLine(NamedTuple):
 
 def is_row_blank(cells: CellRow) -> bool:
     """Return whether a row has neither text nor a background colour."""
-    if cells.count(BLANK) == len(cells):  # the usual case, and quick to test
-        return True
-    return not any(cell.data.strip() or cell.bg != "default" for cell in cells)
+    # `groupby` yields a run of equal cells only once, so a blank row is checked quickly.
+    return not any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(cells))
 
 
 def wrap_rows(rows: Iterable[TerminalRow], first_row: int, width: int) -> list[ShownLine]:
@@ -79,7 +79,10 @@ def wrap_rows(rows: Iterable[TerminalRow], first_row: int, width: int) -> list[S
     lines = []
     base_row = first_row
     for joined in _group_continued_rows(rows):
-        lines += [ShownLine(cells, base_row, offsets) for cells, offsets in _wrap_printed_line(joined, width)]
+        if len(joined) == 1 and not _has_text_beyond(joined[0].cells, width):
+            lines.append(ShownLine(joined[0].cells, base_row))
+        else:
+            lines += [ShownLine(cells, base_row, offsets) for cells, offsets in _wrap_printed_line(joined, width)]
         base_row += len(joined)
     return lines
 
@@ -99,6 +102,10 @@ def drop_blank_lines(lines: Sequence[ShownLine], count: int) -> list[ShownLine]:
         kept.append(line)
         was_blank = is_blank
     return kept
+
+
+def _has_text_beyond(cells: CellRow, width: int) -> bool:
+    return any(cell.data != " " for cell, _ in groupby(cells[width:]))
 
 
 def _group_continued_rows(rows: Iterable[TerminalRow]) -> Iterator[tuple[TerminalRow, ...]]:
@@ -123,8 +130,6 @@ def _wrap_printed_line(rows: tuple[TerminalRow, ...], width: int) -> list[tuple[
         offsets += range(number * BEYOND_ROW, number * BEYOND_ROW + len(written))
     # One character stands for each cell. "\0" is the right half of a wide character.
     text = "".join([cell.data[:1] or "\0" for cell in cells]).rstrip(" ")
-    if len(rows) == 1 and len(text) <= width:
-        return [(rows[0].cells, range(BEYOND_ROW))]
     for start, end in _choose_filler_to_drop(text, width):
         text = text[:start] + text[end:]
         del cells[start:end], offsets[start:end]

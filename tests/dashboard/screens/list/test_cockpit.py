@@ -164,7 +164,7 @@ async def test_first_key_reveals_a_question_that_is_partly_out_of_view():
     scene.put("infra", f"? {command}", 9000)
     async with open_scene(scene, size) as one:
         assert "rm -r /" not in one.screen_text().partition("Asking")[2]
-        assert not set("┃▌") & set(one.widget_text("#divider"))
+        assert not one.nav.query_one("#divider").thick_lines
         await press(one, "1")
         assert not scene.commands_of_type(AnswerDialog)
         assert "rm -r /" in one.widget_text("#whole-text")

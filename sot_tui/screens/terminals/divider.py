@@ -1,0 +1,56 @@
+"""The line at the pane's left edge. It changes with each entering and leaving, so it draws without laying out text."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar
+
+from rich.segment import Segment
+from textual.strip import Strip
+from textual.widget import Widget
+
+if TYPE_CHECKING:
+    from textual.geometry import Region
+
+
+class PaneDivider(Widget):
+    """A thin line, which is coloured while the pane is entered and thick beside a question that can be answered."""
+
+    ALLOW_SELECT = False
+    COMPONENT_CLASSES: ClassVar[set[str]] = {"divider--watched", "divider--entered", "divider--question"}
+    DEFAULT_CSS = """
+    PaneDivider > .divider--watched { color: $foreground 20%; }
+    PaneDivider > .divider--entered { color: $primary; }
+    PaneDivider > .divider--question { color: $state-blocked; }
+    """
+
+    def __init__(self) -> None:
+        super().__init__(id="divider")
+        self.thick_lines = range(0)
+        self._is_beside_list = False
+        self._is_entered = False
+
+    def show_state(self, thick_lines: range, *, is_beside_list: bool, is_entered: bool) -> None:
+        if (thick_lines, is_beside_list, is_entered) != (self.thick_lines, self._is_beside_list, self._is_entered):
+            self.thick_lines = thick_lines
+            self._is_beside_list = is_beside_list
+            self._is_entered = is_entered
+            self.refresh()
+
+    def render_lines(self, crop: Region) -> list[Strip]:
+        """Render each kind of line once, and repeat it."""
+        strips: dict[bool, Strip] = {}
+        for y in crop.line_range:
+            is_thick = y in self.thick_lines
+            if is_thick not in strips:
+                strips[is_thick] = super().render_lines(crop._replace(y=y, height=1))[0]
+        return [strips[y in self.thick_lines] for y in crop.line_range]
+
+    def render_line(self, y: int) -> Strip:
+        if y in self.thick_lines:
+            character = "┃" if self._is_beside_list else "▌"
+            part = "question"
+        else:
+            character = "│" if self._is_beside_list or self._is_entered else " "
+            part = "entered" if self._is_entered else "watched"
+        width = self.outer_size.width
+        return Strip([Segment(character.ljust(width), self.get_visual_style(f"divider--{part}").rich_style)], width)
