@@ -57,10 +57,6 @@ class PatchedScreen(Screen[T]):
         """Return whether the next frame would be out of date at once. It is asked again for each frame that is due."""
         return False
 
-    def paint_now(self) -> None:
-        """Paint what has changed, without waiting for the next frame to be due."""
-        self._on_timer_update()
-
     def _on_timer_update(self) -> None:
         if not self.should_postpone_frame():
             super()._on_timer_update()
@@ -75,6 +71,16 @@ def has_unprocessed_messages(pump: MessagePump) -> bool:
     """Return whether a widget's message queue is non-empty, or it is still handling a message."""
     queue: Any = pump._message_queue
     return pump._task is not None and bool(queue.values or not queue.ready_event._waiters)
+
+
+def paint_now(widget: Widget) -> None:
+    """Paint a widget's changes, without the messages and the timer that Textual would pass them through."""
+    if widget._repaint_required and widget.is_attached:
+        widget._repaint_required = False
+        screen = widget.screen
+        screen._dirty_widgets.add(widget)
+        screen._on_timer_update()
+        screen.check_idle()  # in case it could not paint
 
 
 def clear_style_cache() -> None:

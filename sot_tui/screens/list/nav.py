@@ -302,8 +302,6 @@ class AgentListScreen(BaseScreen[None]):
         if self.is_open:
             self._refresh_terminal_pane()
             self.update_key_hint_line()
-            if self._cockpit.is_typing:
-                self.paint_now()
 
     @on(TerminalView.Clicked)
     def _focus_terminal_on_click(self) -> None:

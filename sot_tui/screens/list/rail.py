@@ -81,6 +81,7 @@ class AgentRail(show.NonPaintingContainer):
         self.styles.width = width
         self._places = list(dict.fromkeys((*self._places, *listed)))
         self._update_titles(width - _CELLS_AROUND_TITLE)
+        self.lines.styles.max_height = len(self._places)  # the empty rest is quicker to paint as one blank
         self.lines.set_line_keys(self._places)
         if selected != self.lines.selected_key:
             self.lines.select_key(selected)

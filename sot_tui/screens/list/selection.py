@@ -280,8 +280,12 @@ class AgentSelection:
         line = self._machine_state.find_agent_list_entry(key)
         if line:
             self.identity = line.identity  # so the cursor's move does not count as one
-            self.select_entry(key)
+            if line.identity in self.lines.line_keys:
+                self.lines.select_key(line.identity)
+            else:
+                self.select_entry(key)
             self.by_user = True
+            self.picked_key = line.identity
         return self.identity
 
     def select_entry_named_by_filter(self) -> None:

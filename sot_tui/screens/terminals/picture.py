@@ -142,6 +142,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """What is shown while the user is not scrolled up."""
         self._viewport = Viewport()
         self._arranged_size = (0, 0)
+        self._drawn_cursor: CellPosition | None = None
 
     # -- content -------------------------------------------------------------------------------------------------------
 
@@ -291,6 +292,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             top = self._scroll_top - self._screen_start
             lines = self.fit_screen_rows(range(top, top + height))
             self._viewport = Viewport(lines[:height], below=lines[height:])
+        shows_cursor = self.has_focus and screen is not None and screen.cursor_visible
+        is_ours_to_draw = shows_cursor and not self._is_cursor_drawn_by_outer_terminal
+        self._drawn_cursor = self._cursor_position() if is_ours_to_draw else None
 
     def fit_screen_rows(self, rows: range) -> list[ShownLine]:
         """Return the lines that these screen rows take in this widget. Negative rows are in the scrollback."""
@@ -348,8 +352,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
                 start = first.column if line == first.line else 0
                 end = last.column + 1 if line == last.line else BEYOND_ROW
                 highlights.append((start, end, "selected"))
-        shows_cursor = self.has_focus and self._screen is not None and self._screen.cursor_visible
-        cursor = self._cursor_position() if shows_cursor and not self._is_cursor_drawn_by_outer_terminal else None
+        cursor = self._drawn_cursor
         if cursor is not None and cursor.line == line:
             highlights.append((cursor.column, cursor.column + 1, "cursor"))
         return tuple(highlights)
@@ -361,7 +364,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
         self._arrange_lines()
-        height = self.size.height
+        _, height = self._arranged_size
         if len(self._painted) != height:
             self._painted = [()] * height
         states = map(self._get_line_state, range(height))
@@ -394,7 +397,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return self.get_component_rich_style(f"terminal--{kind}", partial=True)
 
     def watch_has_focus(self, _has_focus: bool) -> None:
-        """Skip Textual's slow restyling. No style rule depends on this widget's focus, and it is repainted anyway."""
+        """Show or hide the cursor. Skip Textual's slow restyling, since no rule depends on this widget's focus."""
+        self.repaint()
 
     def notify_style_update(self) -> None:
         """Repaint everything after a theme change."""

@@ -17,6 +17,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
+from sot_tui.screens.internals.widgets import paint_now
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS
 from sot_tui.screens.terminals.viewport import CellPosition
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 
     from textual import events
 
-    from sot_tui.engine.client import TerminalViewer
+    from sot_tui.engine.client import TerminalSnapshot, TerminalViewer
     from sot_tui.wake.terminal import ScreenSnapshot
 
 _MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
@@ -109,6 +110,11 @@ class TerminalView(AutoConnectingTerminalView):
         self._held_button = ""
         self._claimed = None
         super().show_static_screen(screen)
+
+    def _show_screen_snapshot(self, snapshot: TerminalSnapshot) -> None:
+        super()._show_screen_snapshot(snapshot)
+        if self._is_typing:
+            paint_now(self)
 
     def repaint(self) -> None:
         """Repaint the changed lines, and position the cursor."""

@@ -69,8 +69,9 @@ def _list_unwrapped(rows: Sequence[TerminalRow], first_row: int) -> list[ShownLi
 def view_end_of_screen(screen: ScreenSnapshot, width: int, height: int, end_row: int | None) -> Viewport:
     """Show the screen's rows before `end_row`. If they do not fit, show the last ones, where agents write."""
     if end_row is None:
-        has_room = screen.columns <= width and screen.lines <= height
-        end_row = screen.lines if has_room else _find_last_used_row(screen) + 1
+        if screen.columns <= width and screen.lines <= height:
+            return Viewport([ShownLine(cells, row) for row, cells in enumerate(screen.rows)])
+        end_row = _find_last_used_row(screen) + 1
     rows = [get_screen_row(screen, row) for row in range(min(end_row, screen.lines))]
     start = _find_first_row_in_reach(rows, height)
     lines = _list_unwrapped(rows[:start], 0) + fit_rows(rows[start:], start, screen.columns, width)
