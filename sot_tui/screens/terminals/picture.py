@@ -140,6 +140,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """This screen row and those below it are hidden. None if all rows are shown."""
         self._end_view = Viewport()
         """What is shown while the user is not scrolled up."""
+        self._arranged_screen: ScreenSnapshot | None = None
+        self._arranged_limits: tuple[int, int, int | None] | None = None
         self._viewport = Viewport()
         self._arranged_size = (0, 0)
         self._drawn_cursor: CellPosition | None = None
@@ -285,7 +287,11 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         width, height = self.outer_size  # the widget has no border, and `size` is slow
         self._arranged_size = (width, height)
         screen = self._screen
-        self._end_view = view_end_of_screen(screen, width, height, self._first_hidden_row) if screen else Viewport()
+        limits = (width, height, self._first_hidden_row)
+        if screen is not self._arranged_screen or limits != self._arranged_limits:
+            self._arranged_screen = screen
+            self._arranged_limits = limits
+            self._end_view = view_end_of_screen(screen, *limits) if screen else Viewport()
         if self._scroll_top is None:
             self._viewport = self._end_view
         else:

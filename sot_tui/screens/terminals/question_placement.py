@@ -155,7 +155,8 @@ class QuestionPlacer:
             return self._show_terminal_dialog(state, dialog)
 
         terminal.hide_rows_starting_at(None)
-        if state.entry and has_screen and not terminal.is_typing:
+        # The note names the dashboard's keys, which do nothing while keys are meant for the terminal.
+        if state.entry and has_screen and not (terminal.is_typing or terminal.is_input_held()):
             note = wording.format_note_below_terminal(fleet, state.entry, now)
         else:
             note = Content("")

@@ -251,7 +251,9 @@ class TypingSession:
             return "it is not running here"
         if view.snapshot is None:
             return "its terminal is opening"
-        return "it asks. Enter unlocks" if self._shows_dialog(entry, view) else ""
+        if not self._shows_dialog(entry, view):
+            return ""
+        return "it asks. Enter twice unlocks" if self._is_mid_sentence else "it asks. Enter unlocks"
 
     def _shows_dialog(self, entry: AgentListEntry, view: TerminalView) -> bool:
         from sot_tui.wake.dialog import detect_dialog  # noqa: PLC0415  (not in the first frame)

@@ -1,6 +1,7 @@
 """Wraps a terminal's rows for a place that is narrower than the terminal. The terminal itself is not changed.
 
-Rules and gaps are shortened first. What still does not fit breaks between words, and keeps its indent:
+The rows of a paragraph are joined, and rules and gaps are shortened. What still does not fit breaks between words, and
+keeps its indent:
 
     ───────────────────────────────────          ────────────────────
     ● Serving the shop on port 18771       →     ● Serving the shop
@@ -30,6 +31,9 @@ _FILLER = re.compile(r"([ ─━═╌┄▀▄▔▁])\1{2,}")
 _LEAST_FILLER_CELLS = 2
 _INDENT = re.compile(r" *(?:[^\w\s] +)?")
 """The blanks at the start of a row, with a bullet or a prompt sign."""
+_PARAGRAPH_ROW = re.compile(r"( {2,})([^\W\d]\S*)")
+"""The indent and the first word of a row that may continue a paragraph. A number begins an item or a line of code."""
+_RIGHT_MARGIN = 1
 _CACHED_ROWS = 1024
 
 
@@ -78,7 +82,7 @@ def wrap_rows(rows: Iterable[TerminalRow], first_row: int, width: int) -> list[S
     """Return the lines that show all text of these rows in `width` columns. `first_row` numbers the first of them."""
     lines = []
     base_row = first_row
-    for joined in _group_continued_rows(rows):
+    for joined in _group_continued_rows(rows, width):
         if len(joined) == 1 and not _has_text_beyond(joined[0].cells, width):
             lines.append(ShownLine(joined[0].cells, base_row))
         else:
@@ -108,28 +112,65 @@ def _has_text_beyond(cells: CellRow, width: int) -> bool:
     return any(cell.data != " " for cell, _ in groupby(cells[width:]))
 
 
-def _group_continued_rows(rows: Iterable[TerminalRow]) -> Iterator[tuple[TerminalRow, ...]]:
-    group = []
+def _spell_cells(cells: Iterable[Cell]) -> str:
+    """Return one character for each cell up to the last with text. NUL is the right half of a wide character."""
+    return "".join([cell.data[:1] or "\0" for cell in cells]).rstrip(" ")
+
+
+def _measure_indent(text: str) -> int:
+    match = _INDENT.match(text)
+    return match.end() if match else 0
+
+
+def _group_continued_rows(rows: Iterable[TerminalRow], width: int) -> list[tuple[TerminalRow, ...]]:
+    groups: list[list[TerminalRow]] = []
     for row in rows:
-        group.append(row)
-        if not row.wrapped:
-            yield tuple(group)
-            group = []
-    if group:
-        yield tuple(group)
+        above = groups[-1][-1] if groups else None
+        if above and (above.wrapped or _continues_paragraph(above.cells, row.cells, width)):
+            groups[-1].append(row)
+        else:
+            groups.append([row])
+    return list(map(tuple, groups))
+
+
+def _continues_paragraph(above: CellRow, below: CellRow, width: int) -> bool:
+    """Return whether an agent has broken its indented text here only because the next word did not fit.
+
+    A real line break at such a place looks the same in the terminal, so joining the rows hides nothing.
+    """
+    if not below or below[0].data != " " or not _has_text_beyond(above, width):
+        return False
+    text = _spell_cells(above)
+    start = _PARAGRAPH_ROW.match(_spell_cells(below))
+    if start is None or len(start[1]) != _measure_indent(text):
+        return False
+    words = text[len(start[1]) :].split(" ")
+    is_prose = all(0 < len(word) < width // 2 for word in words)  # neither columns, nor a path that was cut in two
+    return is_prose and len(f"{text} {start[2]}") > len(above) - _RIGHT_MARGIN
+
+
+def _join_rows(rows: Sequence[TerminalRow]) -> tuple[list[Cell], list[int]]:
+    """Return the cells and offsets of rows that continue each other."""
+    cells: list[Cell] = []
+    offsets: list[int] = []
+    for number, row in enumerate(rows):
+        written = row.cells[: row.wrapped or None]
+        start = 0
+        # In a paragraph, one space replaces the end of a row and the indent of the next.
+        if not row.wrapped and number < len(rows) - 1:
+            written = written[: len(_spell_cells(written))]
+        if number > 0 and not rows[number - 1].wrapped:
+            start = _measure_indent(_spell_cells(written)) - 1
+        cells += written[start:]
+        offsets += range(number * BEYOND_ROW + start, number * BEYOND_ROW + len(written))
+    return cells, offsets
 
 
 @lru_cache(_CACHED_ROWS)
 def _wrap_printed_line(rows: tuple[TerminalRow, ...], width: int) -> list[tuple[CellRow, Sequence[int]]]:
     """Return the cells and offsets of each piece of one line that the program printed."""
-    cells: list[Cell] = []
-    offsets: list[int] = []
-    for number, row in enumerate(rows):
-        written = row.cells[: row.wrapped or None]
-        cells += written
-        offsets += range(number * BEYOND_ROW, number * BEYOND_ROW + len(written))
-    # One character stands for each cell. "\0" is the right half of a wide character.
-    text = "".join([cell.data[:1] or "\0" for cell in cells]).rstrip(" ")
+    cells, offsets = _join_rows(rows)
+    text = _spell_cells(cells)
     for start, end in _choose_filler_to_drop(text, width):
         text = text[:start] + text[end:]
         del cells[start:end], offsets[start:end]
@@ -158,8 +199,7 @@ def _choose_filler_to_drop(text: str, width: int) -> list[tuple[int, int]]:
 
 def _break_between_words(text: str, width: int) -> Iterator[tuple[int, int, int]]:
     """Yield the indent, the start and the end of each piece. A word breaks only if it is longer than a line."""
-    margin = _INDENT.match(text)
-    margin_cells = margin.end() if margin else 0
+    margin_cells = _measure_indent(text)
     indent = 0
     start = 0
     while len(text) - start > width - indent:

@@ -29,12 +29,15 @@ PRIVATE_NAMES = {
     "textual.drivers._writer_thread:WriterThread": "_queue",
     "textual.drivers.linux_driver:LinuxDriver": (
         "_app _auto_restart _debug _file _key_thread _loop _request_terminal_sync_mode_support _run_input_thread "
-        "_sigcont_application _sigtstp_application _writer_thread"
+        "_enable_mouse_support _sigcont_application _sigtstp_application _writer_thread"
     ),
     "textual.message_pump:MessagePump": "_message_queue _task",
-    "textual.screen:Screen": "_compositor _extend_compose _get_breakpoint_classes _screen_resized",
+    "textual.screen:Screen": (
+        "_compositor _dirty_widgets _extend_compose _get_breakpoint_classes _on_timer_update _screen_resized "
+        "_update_focus_styles"
+    ),
     "textual.timer:Timer": "_skip",
-    "textual.widget:Widget": "_box_model_cache _styles_cache",
+    "textual.widget:Widget": "_box_model_cache _repaint_required _styles_cache",
     "textual.widgets:TextArea": "_on_paste",
 }
 """Python reports nothing if a method that we override, or an attribute that we set, is gone from its base class."""

@@ -93,7 +93,9 @@ async def test_sentences_do_not_answer_a_dialog_that_the_user_has_switched_to(wa
             await press(one, "f12", "minus")
         else:
             await one.pilot.click(offset=(5, 1))
-        await burst(one, "1 quick fix\r2 more\r")
+        await burst(one, "1 quick fix\r2 more")
+        assert "Enter twice unlocks" in one.widget_text("#keys")
+        await press(one, "enter")
         assert (typed(one, "api"), typed(one, "web"), one.engine.commands_of_type(AnswerDialog)) == ("", "", [])
         assert "keys are ignored" in one.screen_text()
         await press(one, "enter", "3")

@@ -24,6 +24,11 @@ def show(text, width, height=400):
     ("text", "lines"),
     [
         ("● Serving the shop on port 18771", ["● Serving the shop", "  on port 18771"]),
+        (
+            "● The shop is up and it now listens on\n  port 18771",
+            ["● The shop is up and", "  it now listens on", "  port 18771"],
+        ),
+        ("  echo one two three four\n  rm all", ["  echo one two three", "  four", "  rm all"]),
         ("─" * 40, ["─" * 20]),
         (f"│ {'Yes':36} │", [f"│ {'Yes':16} │"]),
         (f"{'42%':>39}", [f"{'42%':>20}"]),
@@ -37,7 +42,10 @@ def test_rows_break_between_words_and_rules_and_gaps_shrink(text, lines):
 
 
 @given(
-    st.lists(st.sampled_from(["a", "word", " ", "     ", "漢", "\n", "●", "─────"]), max_size=28), st.integers(6, 45)
+    st.lists(
+        st.sampled_from(["a", "word", " ", "     ", "漢", "\n", "\n  ", "one two six ", "●", "─────"]), max_size=28
+    ),
+    st.integers(6, 45),
 )
 def test_every_character_is_shown_once_and_is_found_where_it_is_shown(pieces, width):
     text = "".join(pieces)
