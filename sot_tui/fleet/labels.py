@@ -184,6 +184,19 @@ def list_topics(agent: AgentView) -> tuple[str, ...]:
     return tuple(filter(None, topics))
 
 
+def list_current_topics(agent: AgentView) -> tuple[str, ...]:
+    """Like `list_topics`, but without a first prompt that may belong to an earlier conversation, as after `/clear`."""
+    row = agent.row
+    session = agent.session
+    if row is None or session is None or not (session.title or session.transcript):
+        return list_topics(agent)
+    title = session.title.removesuffix("…")
+    task = row.task_first_line
+    if title and (task.startswith(title) or title.startswith(task)):
+        return list_topics(agent)
+    return tuple(filter(None, (row.title, session.title)))
+
+
 def display_name(fleet: Fleet, agent: AgentView) -> str:
     """Return the unique name under which an agent is listed."""
     return get_display_names_by_key(fleet).get(agent.id) or get_name_before_disambiguation(fleet, agent)

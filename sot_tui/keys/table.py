@@ -156,7 +156,7 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Merge its branch, or all marked ones. Shows the plan first.",
+        "Commit its files, or merge its branch or all marked ones. Asks first.",
         writes=True,
     ),
     UserAction(
@@ -375,7 +375,7 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Merge the accepted tasks, or else this one. Asks first.",
+        "Merge the accepted tasks, or else commit or merge this one. Asks first.",
         writes=True,
     ),
     UserAction(

@@ -20,6 +20,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
 from sot_tui.work.branches import landed, refs
 from sot_tui.work.earlier_changes import find_earlier_changes
+from sot_tui.work.left_out_files import has_files_to_commit
 from sot_tui.work.timed_process import BackgroundGitRead, GitReader
 
 if TYPE_CHECKING:
@@ -75,6 +76,8 @@ class GitSnapshot(NamedTuple):
     """Whether the branch's history has a snapshot or dropped commits of another checkout."""
     head_tree: str = ""
     """The tree of the checked-out commit. If nothing is uncommitted, `tree` holds that commit's id instead."""
+    has_files_to_commit: bool = False
+    """Whether this is a main checkout with uncommitted files that the user has not left out."""
 
     def is_outdated(self) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
@@ -117,6 +120,7 @@ class GitSnapshot(NamedTuple):
             can_merge=bool(self.ahead or files) if work_tree.base else can_commit,
             is_merged=self.has_landed and self.files == (),
             earlier_files=self.earlier_files,
+            has_files_to_commit=self.has_files_to_commit,
             ahead=self.ahead,
             behind=self.behind,
             clean=self.clean,
@@ -164,7 +168,9 @@ def read_git_snapshot(
             redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
             tree, omitted = _write_working_files_as_git_tree(reader, snapshot, f"{scratch}/index")
             files = diff_trees(reader, snapshot.fork, tree, omitted)
-            uncommitted = (path for _, _, path in _parse_git_status(snapshot.status))
+            uncommitted = [path for _, _, path in _parse_git_status(snapshot.status)]
+            if snapshot.work_tree.git_folder == snapshot.work_tree.common:
+                snapshot = snapshot._replace(has_files_to_commit=has_files_to_commit(reader.folder, uncommitted))
             earlier = set(find_earlier_changes(snapshot.work_tree.top, uncommitted).untouched)
             if earlier and snapshot.ahead:  # what would land is always shown
                 earlier -= {file.path for file in diff_trees(reader, snapshot.fork, snapshot.work_tree.head)}

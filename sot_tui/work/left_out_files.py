@@ -8,14 +8,14 @@ from __future__ import annotations
 import os
 
 from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.base.errors import SotError
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
-    from sot_tui.base.disk import Disk
+    from collections.abc import Collection, Iterable, Mapping
 
 _MAX_BYTES = 64 * 1024 * 1024
 """Enough for a folder of dependencies that git does not ignore."""
@@ -32,3 +32,14 @@ class LeftOutFiles:
 
     def replace(self, names: Iterable[str]) -> None:
         self._file.write_or_raise_user_error({"files": sorted(names)})
+
+
+def has_files_to_commit(top: str, uncommitted: Collection[str]) -> bool:
+    """Return whether a main checkout has an uncommitted file that the user has not left out."""
+    if not uncommitted:
+        return False
+    try:
+        left_out = LeftOutFiles(Disk(), os.environ, top).read()
+    except SotError:
+        return True  # the commit's plan reports the unreadable record
+    return not set(left_out).issuperset(uncommitted)

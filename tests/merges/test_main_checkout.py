@@ -2,10 +2,14 @@
 
 import json
 import re
+from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.base.task_text import make_commit_subject
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.labels import list_current_topics
+from sot_tui.screens.merges import opening
 from sot_tui.work import earlier_changes
 from sot_tui.work.merges import landing, moving, records
 from sot_tui.work.merges.context import MergeFailureReason
@@ -168,7 +172,75 @@ async def test_dialog_names_both_agents_and_waits_for_the_turn_of_the_other(shop
     put_entries(comm_home, second={"root": str(shop.work), "state": "working", "floor": "user"})
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         await open_commit(opened, "second has not finished its turn")
-        assert re.search(r"Work of +@?a\b.*\n.*│ +@?second", opened.screen_text())
+        assert re.search(r"Works here +@?a\b.*\n.*│ +@?second", opened.screen_text())
         assert opened.app.screen.explain_why_action_unavailable("confirm")
         put_entries(comm_home, second={"root": str(shop.work), "state": "idle"})
         await opened.until(lambda: "Yes, commit" in opened.screen_text())
+
+
+async def wait_for_hint(opened, label):
+    opened.nav.select("a")
+    await opened.until(lambda: f"M {label}" in opened.screen_text(), label)
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+@pytest.mark.e2e
+async def test_feature_branch_is_committed_to_and_then_merged_although_files_are_left_out(shop, comm_home):
+    shop.git("switch", "-qc", "feat")
+    before = shop.tip("main")
+    async with joined_dashboard(comm_home, (160, 30), reads_git=True) as opened:
+        await wait_for_hint(opened, "commit")
+        await opened.pilot.press("ctrl+p", *"commit")
+        await opened.until(lambda: "commit or merge" in opened.screen_text())
+        await opened.pilot.press("escape")
+        await open_commit(opened, "Commit 2 of 4 files to feat")
+        assert not re.search("(?i)merg|worktree", opened.screen_text())
+        await opened.pilot.press("ctrl+s")
+        await wait_for_list(opened)
+        await wait_for_hint(opened, "merge")
+        await open_commit(opened, "feat into main")
+    assert (shop.tip("main"), shop.tip("feat~"), status(shop)) == (before, before, USERS_OWN)
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+@pytest.mark.e2e
+@pytest.mark.parametrize("keys", [["M"], ["B", *"main", "enter"]])
+async def test_commit_dialog_of_a_feature_branch_leads_to_its_merge(shop, comm_home, keys):
+    shop.git("switch", "-qc", "feat")
+    async with joined_dashboard(comm_home, (80, 24)) as opened:
+        await open_commit(opened, "files to feat")
+        await opened.pilot.press(*keys)
+        await opened.until(lambda: "feat into main" in opened.screen_text())
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+@pytest.mark.e2e
+async def test_right_dialog_opens_although_the_list_has_an_old_git_status(shop, comm_home, monkeypatch):
+    async def open_and_close(title):
+        await open_commit(opened, title)
+        await opened.pilot.press("escape")
+
+    shop.git("switch", "-qc", "feat")
+    async with joined_dashboard(comm_home, (160, 30), reads_git=True) as opened:
+        await wait_for_hint(opened, "commit")
+        old = opened.app.machine_state.fleet.git[str(shop.work)]
+        monkeypatch.setattr(opening, "find_git_status", lambda *_: old)
+        shop.git("switch", "-qc", "other")
+        await open_and_close("files to other")
+        shop.git("switch", "-q", "feat")
+        shop.git("add", ".")
+        shop.git("commit", "-qm", "Commit by hand")
+        await open_and_close("feat into main")
+        old = old._replace(has_files_to_commit=False)
+        shop.write(shop.work, {"next": "work"})
+        await open_and_close("Commit 1 file to feat")
+
+
+@pytest.mark.parametrize(
+    ("title", "subject"),
+    [("Add coupons", "Add coupons"), ("", ""), ("Fix the…", "Fix the tax"), ("Fix the tax It is low", "Fix the tax")],
+)
+def test_first_prompt_is_suggested_only_in_its_own_conversation(title, subject):
+    row = SimpleNamespace(title="", task_first_line="Fix the tax")
+    agent = SimpleNamespace(row=row, session=SimpleNamespace(title=title, transcript="/log"))
+    assert make_commit_subject(*list_current_topics(agent)) == subject

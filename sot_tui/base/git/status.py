@@ -78,6 +78,8 @@ class GitStatus(NamedTuple):
     """What earlier releases identify accepted work by: `contents`, or the commit if nothing is uncommitted."""
     contents: str = ""
     """A hash of the working files alone. Unlike `version`, it stays when they are committed or their base lands."""
+    has_files_to_commit: bool = False
+    """Whether this is a main checkout with uncommitted files that the user has not left out."""
 
     @property
     def work_version(self) -> str:

@@ -169,6 +169,8 @@ class MergePreview:
     blocker_if_carried: str | None = None
     """Why it may not go along unasked when another task of its pull request is updated."""
     stray_work: tuple[str, ...] = ()
+    has_files_to_commit: bool = False
+    """Whether this is a main checkout with uncommitted files that the user has not left out."""
 
 
 @frozen

@@ -31,6 +31,7 @@ from sot_tui.engine.client import (
     UndoMerge,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges import undone_tasks
 from sot_tui.engine.merges.combined_requests import publish_request_end
@@ -156,7 +157,7 @@ async def _has_edits_since_failed_check(context: CommandContext, preview: MergeP
 
 
 def _describe_agent_for_worker(fleet: Fleet, key: str) -> tuple[str, ...]:
-    """Return an agent's id, display name and working folder, followed by its titles and the first line of its task.
+    """Return an agent's id, display name and working folder, followed by the topics of its conversation.
 
     The folder is "" if the agent has none on this machine. An unknown agent gives `(key, key, "")`.
     """
@@ -164,7 +165,7 @@ def _describe_agent_for_worker(fleet: Fleet, key: str) -> tuple[str, ...]:
     if agent is None:
         return key, key, ""
     folder = agent.work_folder if agent.is_local else ""
-    return agent.id, labels.display_name(fleet, agent), folder, *labels.list_topics(agent)
+    return agent.id, labels.display_name(fleet, agent), folder, *labels.list_current_topics(agent)
 
 
 @command_handler(RememberLeftOutFiles, rescan=False)
@@ -176,6 +177,9 @@ async def _remember_left_out_files(context: CommandContext, command: RememberLef
         LeftOutFiles(context.home.disk, context.core.environ, command.folder).replace(command.files)
 
     await context.core.run_in_thread("storage", save)
+    for folder, status in context.core.fleet.git.items():
+        if status.top == command.folder:
+            context.get(GitStatusService).request_refresh(folder)
     return CommandOutcome(succeeded=True)
 
 

@@ -25,6 +25,7 @@ from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import gh, git, worktrees
 from sot_tui.work.checks.inputs import find_unapproved_command
+from sot_tui.work.left_out_files import has_files_to_commit
 from sot_tui.work.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
 from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
@@ -213,6 +214,7 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
         for method, clean, message in product(methods, (True, False), commit_messages)
     )
     has_remote = not plan.is_in_place and bool(git.read_output_or_empty(plan.source.path, "remote"))
+    files = _list_files_to_choose_from(plan)
     try:
         return MergePreview(
             agent.key,
@@ -230,7 +232,8 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             ignored_files=cleanup.list_ignored_files_to_lose(agent.folder)
             if plan.keep_reason_if_committed
             else plan.consent.ignored,
-            files=_list_files_to_choose_from(plan),
+            files=files,
+            has_files_to_commit=has_files_to_commit(plan.source.path, [file.name for file in files]),
             check_secs=passed_trees.read_duration(plan),
             are_commands_approved=not find_unapproved_command(plan.common, plan.settings),
             is_accepted=plan.clearance.is_accepted,

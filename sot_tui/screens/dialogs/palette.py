@@ -31,6 +31,8 @@ _DESCRIPTION_MATCH_SCORE = 0.01
 """Score of a match in the description; lower than that of any match in a name."""
 _NAMES = {"compose": "new message", "broadcast": "to all", "open_settings": "Open settings"}
 """Display names for actions that have no key hint label and whose internal name is unsuitable."""
+_FULL_NAMES = {(KeyContext.AGENTS, "merge"): "commit or merge", (KeyContext.CHANGES, "merge"): "commit or merge"}
+"""Display names for actions whose key hint depends on the agent, so that either word finds them."""
 MAX_INITIAL_AGENTS = 60
 """Maximum number of agents listed before anything is typed; about as many as one user runs."""
 
@@ -140,7 +142,8 @@ def _list_actions(own: Sequence[actions.UserAction]) -> list[actions.UserAction]
 
 
 def _format_action_name_and_keys(action: actions.UserAction) -> str:
-    name = action.label or _NAMES.get(action.name) or action.name.replace("_", " ")
+    label = _FULL_NAMES.get((action.where, action.name), action.label)
+    name = label or _NAMES.get(action.name) or action.name.replace("_", " ")
     return f"{name}  ({actions.format_keys(action) or 'no key'})"
 
 

@@ -357,11 +357,8 @@ class ActionAvailability:
 
     def _label_merge_key(self) -> str:
         selection = self._selection
-        count = len(selection.entries_to_merge)
-        if count:
-            return f"merge {count}"
-        git = status_text.find_git_status(selection.selected_agent_machine_state.fleet, selection.selected_entry)
-        return "commit" if status_text.would_merge_only_commit(git) else "merge"
+        dashboard = selection.selected_agent_machine_state.dashboard
+        return status_text.label_merge_key(dashboard, selection.entries_to_merge, selection.selected_entry)
 
     def _label_end_key(self, line: AgentListEntry | None) -> str:
         if self._selection.marked_entries:

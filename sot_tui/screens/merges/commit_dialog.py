@@ -21,6 +21,7 @@ from sot_tui.screens.merges.commit_frame import CommitFrame
 from sot_tui.screens.merges.file_choice import FileChoice
 from sot_tui.screens.merges.form import open_commit_draft
 from sot_tui.screens.merges.landing_dialog import UPDATING, LandingDialog
+from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
 from sot_tui.screens.text_box.field_draft import note_restored
 from sot_tui.work.merges.plan import MERGE
 
@@ -56,13 +57,17 @@ class CommitDialog(LandingDialog):
         into: str = "",
         *,
         follow: bool = True,
+        is_tentative: bool = False,
     ) -> None:
         """`open_merge` is called with the agents and the target if the user turns the commit into a merge.
 
-        Without `follow`, the dialog closes with True as soon as the commit is queued.
+        Without `follow`, the dialog closes with True as soon as the commit is queued. `is_tentative` says that it
+        was chosen from the list's git status, which may be old: the first plan then decides the branch, and whether
+        to merge instead.
         """
         super().__init__(machine_state, (key,), into)
         self._follows_commit = follow
+        self._is_tentative = is_tentative
         self._open_merge = open_merge
         self._proposal.method = MERGE
         self._proposal.commits_leftovers = True
@@ -100,9 +105,10 @@ class CommitDialog(LandingDialog):
             self._output = MergeOutputTail()  # it is shown in place of the commands, which may be others now
         self._proposal.set_merge_previews(result.previews)
         plan = self._plan
+        if self._is_tentative and result.previews and self._correct_opening():
+            return
         if plan and not self._proposal.is_in_place and self.is_active:
-            self.dismiss(result=False)
-            self._open_merge(self._agents, self._into)
+            self._switch_to_merge(self._agents, self._into)
             return
         if plan:
             self._fill_form(plan)
@@ -111,6 +117,34 @@ class CommitDialog(LandingDialog):
         self._error = self._error or result.error
         self._update_display()
         self._finish_early_confirmation()
+
+    def _correct_opening(self) -> bool:
+        """Follow a switch of branches or a commit that the list had not seen yet. Return whether there was one."""
+        self._is_tentative = False
+        plan = self._plan
+        if plan and plan.preview.has_files_to_commit:
+            if self._proposal.is_in_place:
+                return False
+            self._into = plan.shown.branch
+            self.call_later(self.action_reload)
+            return True
+        if self._into and self.is_active:  # only a branch that has a base is named
+            self._switch_to_merge(self._agents)
+            return True
+        return False
+
+    def _switch_to_merge(self, agents: Sequence[str], target: str = "") -> None:
+        self.dismiss(result=False)
+        self._open_merge(agents, target)
+
+    @property
+    def _has_base(self) -> bool:
+        """Whether the branch could also be merged, unlike the default branch."""
+        entry = self.machine_state.find_agent_list_entry(self._agents[0])
+        git = find_git_status(self.machine_state.fleet, entry)
+        if git is None:  # not read yet; the default branch is committed to without naming it
+            return bool(self._into)
+        return not would_merge_only_commit(git)
 
     def _fill_form(self, plan: PlannedMerge) -> None:
         self._files.show_files(plan.preview.files, plan.shown.folder)
@@ -144,8 +178,10 @@ class CommitDialog(LandingDialog):
         self._files.toggle_all()
 
     def action_mark(self) -> None:
-        self.dismiss(result=False)
-        self._open_merge((*self._agents, *self._list_others_that_passed()), self._into)
+        self._switch_to_merge((*self._agents, *self._list_others_that_passed()))
+
+    def action_method(self) -> None:
+        self._switch_to_merge(self._agents)
 
     def refresh_from_agent_snapshot(self) -> None:
         """Look again when the turn that was in the way may have ended."""
@@ -165,7 +201,7 @@ class CommitDialog(LandingDialog):
             super().observe_key_before_dispatch(event)
 
     def list_actions(self) -> list[UserAction]:
-        return commit_text.list_commit_actions()
+        return commit_text.list_commit_actions(has_base=self._has_base)
 
     def describe_context(self) -> str:
         return "when you commit"
@@ -180,6 +216,8 @@ class CommitDialog(LandingDialog):
         return is_labelled and super().should_show_key_hint(name)
 
     def _can_run_while_busy(self, name: str) -> bool:
+        if name == "method":
+            return self._busy_text in {self.PLANNING, UPDATING}
         return self._busy_text == UPDATING and name in {"commit", "confirm"}
 
     def _explain_why_plan_forbids(self, name: str) -> str:
@@ -187,6 +225,8 @@ class CommitDialog(LandingDialog):
             return self._explain_why_commit_cannot_start()
         if name == "commit":
             return "" if self._plan else "There is nothing to commit"
+        if name == "method" and self._has_base:
+            return ""
         if name in {"details", "method"}:
             return "A commit has no further options"
         return super()._explain_why_plan_forbids(name)

@@ -24,20 +24,22 @@ _KEY_WORDS = {
     "reply": ("ask agent", "Ask the agent to fix what failed."),
     "background": ("background", "Go back to the list while the check runs."),
     "commit": ("all/none", "Tick all files, or none. Space ticks one."),
+    "method": ("land branch", "Merge this branch instead, or open its pull request."),
     "target": ("", "Choose another branch for this work."),
     "set_up_project": ("set up", "Choose the project's set-up and check commands."),
     "reload": ("refresh", "Look at the files again."),
 }
-_UNLISTED_KEYS = frozenset({"details", "method", "mark", "undo"})
+_UNLISTED_KEYS = frozenset({"details", "mark", "undo"})
 _CHUNK_CHARS = 1000
 """A long command is wrapped in pieces of this size, because a longer line would be cut off."""
 
 
-def list_commit_actions() -> list[UserAction]:
+def list_commit_actions(*, has_base: bool) -> list[UserAction]:
     """Return the merge dialog's actions that a commit has, in its own words. The user's `[keys]` hold for both."""
+    unlisted = _UNLISTED_KEYS if has_base else _UNLISTED_KEYS | {"method"}
     listed = []
     for action in actions_for_context(KeyContext.MERGE):
-        if action.name not in _UNLISTED_KEYS:
+        if action.name not in unlisted:
             label, help_text = _KEY_WORDS.get(action.name, (action.label, action.help))
             listed.append(action._replace(label=label, help=help_text))
     return listed
@@ -65,10 +67,10 @@ def list_commands(plan: PlannedMerge) -> list[tuple[str, str]]:
 
 
 def render_facts(plan: PlannedMerge, agents: Sequence[AgentListEntry], width: int) -> list[Content]:
-    """Render whose work this is, what will run, and any reason to wait. Nothing is cut short."""
+    """Render who works in the checkout, what will run, and any reason to wait. Nothing is cut short."""
     preview = plan.preview
     facts = [
-        *(("" if position else "Work of", _name_agent(entry)) for position, entry in enumerate(agents)),
+        *(("" if position else "Works here", _name_agent(entry)) for position, entry in enumerate(agents)),
         *list_commands(plan),
         ("Report", preview.headline or ""),
         ("Left out", "; ".join(preview.stray_work)),

@@ -10,15 +10,16 @@ from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.pulls.values import CLOSED
 from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.merges.commit_dialog import CommitDialog
 from sot_tui.screens.merges.other_marked import OtherMarkedAgents
 from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
-from sot_tui.screens.reviews.status_text import find_git_status, would_merge_only_commit
+from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status, would_merge_only_commit
 from sot_tui.work.merges.plan import MERGE
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from textual.app import App
 
@@ -43,6 +44,42 @@ def _is_one_commit(machine: MachineState, entries: Sequence[AgentListEntry]) -> 
     """Return whether these agents all work in one main checkout that has no branch to merge into."""
     statuses = [find_git_status(machine.fleet, entry) for entry in entries]
     return all(map(would_merge_only_commit, statuses)) and len({git.top for git in statuses if git}) == 1
+
+
+def _open_pull_request(app: App[None], machine: MachineState, entry: AgentListEntry) -> None:
+    # From a combined request's merge, the way back leads to its update.
+    method = "" if entry.agent.pull_request.part else MERGE
+
+    def open_plan() -> None:
+        app.push_screen(MergeDialog(machine, entry.identity, method=method))
+
+    app.push_screen(PullRequestDialog(machine, entry.identity, "", open_plan, was_chosen=False))
+
+
+def _open_commit_or_merge(
+    app: App[None], machine: MachineState, entry: AgentListEntry, after_merge: Callable[[bool | None], None]
+) -> None:
+    """Open the dialog for one agent that the user started by hand. In a main checkout, committing comes first.
+
+    The list's git status may be old, so the commit and merge dialogs each give way if their plan disagrees with it.
+    """
+
+    def open_merge(agents: Sequence[str], target: str) -> None:
+        if len(agents) == 1 and not target and _has_next_step_on_github(entry):
+            _open_pull_request(app, machine, entry)
+        else:
+            app.push_screen(MergeDialog(machine, *agents, into=target, follow=len(agents) == 1), after_merge)
+
+    def open_commit(branch: str) -> None:
+        app.push_screen(CommitDialog(machine, entry.identity, open_merge, branch, is_tentative=True))
+
+    git = find_git_status(machine.fleet, entry)
+    if _has_next_step_on_github(entry) and not (git and git.has_files_to_commit):
+        _open_pull_request(app, machine, entry)
+    elif git and does_merge_key_commit(git, entry):
+        open_commit("" if would_merge_only_commit(git) else git.branch)
+    else:
+        app.push_screen(MergeDialog(machine, entry.identity, open_commit=open_commit), after_merge)
 
 
 def open_merge_dialog(
@@ -76,15 +113,6 @@ def open_merge_dialog(
     identities = [entry.identity for entry in first]
 
     machine = dashboard.get_machine(first[0])
-    if len(entries) == 1 and _has_next_step_on_github(first[0]):
-        # From a combined request's merge, the way back leads to its update.
-        method = "" if first[0].agent.pull_request.part else MERGE
-
-        def open_plan() -> None:
-            app.push_screen(MergeDialog(machine, identities[0], method=method))
-
-        app.push_screen(PullRequestDialog(machine, identities[0], "", open_plan, was_chosen=False))
-        return
 
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:
@@ -94,6 +122,12 @@ def open_merge_dialog(
                 app, machine_state, [entry for group in others for entry in group], [*started, *identities]
             )
 
+    if len(entries) == 1 and not started and first[0].agent.task is None:
+        _open_commit_or_merge(app, machine, first[0], continue_with_next_machine)
+        return
+    if len(entries) == 1 and _has_next_step_on_github(first[0]):
+        _open_pull_request(app, machine, first[0])
+        return
     if _is_one_commit(machine, first):
         is_only_dialog = not (others or started)
         open_commit_dialog(app, machine, identities[0], then=None if is_only_dialog else continue_with_next_machine)

@@ -56,6 +56,7 @@ class MergeDialog(LandingDialog):
         into: str = "",
         other_marked: OtherMarkedAgents | None = None,
         on_sent: Callable[[], object] | None = None,
+        open_commit: Callable[[str], object] | None = None,
     ) -> None:
         """Create the dialog for the agents that `keys` identify, in the order in which they are to be merged.
 
@@ -63,10 +64,14 @@ class MergeDialog(LandingDialog):
 
         `method` is chosen in place of the project's. For one agent's own pull request on GitHub, the pull request
         dialog opens instead. `on_sent` is called once a pull request has been pushed or queued.
+
+        If the first plan finds files to commit in a main checkout, this dialog closes and calls `open_commit` with
+        their branch.
         """
         super().__init__(machine_state, keys, into)
         self._preferred_method = method
         self._on_sent = on_sent
+        self._open_commit = open_commit
         self._follows_merge = follow
         self._other_marked = other_marked or OtherMarkedAgents()
         self._asked_projects: set[str] = set()
@@ -111,9 +116,7 @@ class MergeDialog(LandingDialog):
         result = await self.machine_state.client.run_command(
             PreviewMerges(agents, self._into, self._proposal.deletes_ignored, self._proposal.files, for_request)
         )
-        if MergeProposal(result.previews).is_in_place and self._can_be_replaced():
-            self.dismiss(result=False)
-            open_commit_dialog(self.app, self.machine_state, self._agents[0], self._into)
+        if self._switch_to_commit_if_due(result.previews):
             return
         if not await self._ask_about_projects(result.previews):
             return
@@ -140,6 +143,23 @@ class MergeDialog(LandingDialog):
             undo_plan = await self.machine_state.client.run_command(PlanMergeUndo(folder))
             self._has_merge_to_undo = not undo_plan.error
             self.update_key_hint_line()
+
+    def _switch_to_commit_if_due(self, previews: tuple[MergePreview, ...]) -> bool:
+        """Replace this dialog with the commit dialog if the plan calls for that, and return whether it did."""
+        open_commit = self._open_commit
+        self._open_commit = None  # later plans follow the user's own choices
+        shown = previews[0].shown if len(previews) == 1 else None
+        if shown is None or not self._can_be_replaced():
+            return False
+        if MergeProposal(previews).is_in_place:
+            self.dismiss(result=False)
+            open_commit_dialog(self.app, self.machine_state, self._agents[0], self._into)
+            return True
+        if open_commit and previews[0].has_files_to_commit:
+            self.dismiss(result=False)
+            open_commit(shown.branch)
+            return True
+        return False
 
     def _discard_outdated_output(self) -> None:
         """Drop the output of a failed merge. It is shown in place of the plan, and would hide that the plan changed."""

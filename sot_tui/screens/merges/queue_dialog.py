@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on, work
@@ -16,7 +17,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.merges import follow_up, progress_text
 from sot_tui.screens.merges.landing_dialog import OUTPUT_POLL_SECS
-from sot_tui.screens.merges.plan_dialog import MergeDialog
+from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -373,7 +374,9 @@ class MergeQueueDialog(Dialog[None]):
     def action_merge(self) -> None:
         item = self._selected_merge
         if item:
-            self.app.push_screen(MergeDialog(item.machine, item.merge.agent_id))
+            machine, merge = item
+            open_commit = partial(open_commit_dialog, self.app, machine, merge.agent_id) if merge.is_commit else None
+            self.app.push_screen(MergeDialog(machine, merge.agent_id, open_commit=open_commit))
 
     @work(group="undo", exclusive=True, exit_on_error=False)
     async def action_undo(self) -> None:

@@ -8,7 +8,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.list import accepted
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.reviews.review_pass import ReviewPass, Verdict
-from sot_tui.screens.reviews.status_text import would_merge_only_commit
+from sot_tui.screens.reviews.status_text import label_merge_key
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -140,7 +140,5 @@ class ReviewAvailability:
         return task.decisions.find_label(action.name) or action.label
 
     def _label_merge_key(self) -> str:
-        count = len(accepted.list_accepted(self._machine.dashboard))
-        if count:
-            return f"merge {count}"
-        return "commit" if would_merge_only_commit(self._task.diffs.shown.status) else "merge"
+        dashboard = self._machine.dashboard
+        return label_merge_key(dashboard, accepted.list_accepted(dashboard), self._task.line)

@@ -14,10 +14,11 @@ from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.work import summary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from sot_tui.base.git.status import ChangedFile, GitStatus, PredictedConflict
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import DashboardState
 
 _PANEL_FILES = 4
 
@@ -37,6 +38,23 @@ def find_git_status(fleet: Fleet, line: AgentListEntry | None) -> GitStatus | No
 def would_merge_only_commit(git: GitStatus | None) -> bool:
     """Return whether work is in the main checkout with no branch to merge into, so that the merge key commits it."""
     return git is not None and git.common == f"{git.top}/.git" and (not git.base or git.base.endswith(f"/{git.branch}"))
+
+
+def does_merge_key_commit(git: GitStatus | None, line: AgentListEntry) -> bool:
+    """Return whether the merge key opens the commit dialog for this agent alone. A planned task's branch is merged."""
+    if git is None:
+        return False
+    return would_merge_only_commit(git) or (git.has_files_to_commit and line.agent.task is None)
+
+
+def label_merge_key(dashboard: DashboardState, chosen: Sequence[AgentListEntry], current: AgentListEntry | None) -> str:
+    """Return the merge key's hint. It acts on the `chosen` agents, which are marked or accepted, else on `current`."""
+    line = chosen[0] if chosen else current
+    if line and len(chosen) <= 1:
+        git = find_git_status(dashboard.get_machine(line).fleet, line)
+        if does_merge_key_commit(git, line):
+            return "commit"
+    return f"merge {len(chosen)}" if chosen else "merge"
 
 
 def format_line_counts(added: int | None, removed: int | None) -> list[StyledTextSpan]:
