@@ -8,6 +8,7 @@ from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserMarks
 from sot_tui.fleet.values import Absence, Continuation, PromptQueue, ServiceFailure
 from sot_tui.notify.engine_pushes import PushQueueState
+from sot_tui.notify.unhooked_needs import list_checked_sessions
 from tests.planned.stand_ins import AGENT, CHECKING, FAILS, FINISHED, NOW, PASS, at_limit, make_fleet, make_task
 
 pytestmark = pytest.mark.guard
@@ -79,3 +80,12 @@ def test_away_mode_makes_one_summary_after_a_quiet_minute_and_no_push_later():
 )
 def test_summary_waits_for_results_that_are_still_to_come(other, is_sent):
     assert push((add_passed_task(make_fleet(**AWAY | other)), NOW)) == ["summary"] * is_sent
+
+
+@pytest.mark.parametrize(("check", "pushed"), [({}, []), (FAILS, ["Check failed. Done."])])
+def test_turn_in_a_shared_folder_is_pushed_by_its_hook_and_its_check_only_if_it_fails(check, pushed):
+    alone = make_fleet(check=check, row={"is_shared": True})
+    shared = add_passed_task(alone)._replace(checks=alone.checks)
+    assert list_checked_sessions(alone)
+    assert not list_checked_sessions(shared)
+    assert push((shared, NOW), (alone, NOW)) == pushed

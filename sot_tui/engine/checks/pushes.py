@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.git.check import CheckState
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks import morning
-from sot_tui.fleet.checks.current import get_current_check, is_pushed_with_check
+from sot_tui.fleet.checks.current import can_lose_check, get_current_check, is_pushed_with_check
 from sot_tui.fleet.checks.morning import TaskOutcome
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.checks.wording import describe_check, explain_check
@@ -47,14 +48,18 @@ class CheckPushes:
         """Return the push queue with whatever is due."""
         for agent in filter(None, map(get_roster(fleet).find, fleet.checks)):
             check = get_current_check(agent, now)
-            if not (check and check.is_final and is_pushed_with_check(fleet, agent)):
+            if not (check and check.is_final):
+                continue
+            is_shared = can_lose_check(fleet, agent)
+            if not (is_shared or is_pushed_with_check(fleet, agent)):
                 continue
             task = decide_agent_phase(fleet, agent, now)
             if task.is_under_way:
                 continue
             key = f"{FINISHED}:check:{agent.id}:{check.answer_mark.stamp:.3f}"
             is_in_summary = fleet.is_away and fleet.absence.began_by(check.turn_ended_at)
-            if is_in_summary:
+            # In a shared folder the turn has had its push, so only a failed check is news.
+            if is_in_summary or (is_shared and check.state is not CheckState.FAILED):
                 state = _mark_as_pushed(state, [key])
             elif (
                 key not in state.needs

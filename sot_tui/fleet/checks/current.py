@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import State
 
@@ -55,7 +56,19 @@ def has_local_work(agent: AgentView) -> bool:
 
 def is_pushed_with_check(fleet: Fleet, agent: AgentView) -> bool:
     """Return whether the push for an agent's finished turn is left to the engine, which waits for the check."""
-    return agent.check is not None and all(fault.service != "checks" for fault in fleet.service_failures)
+    if agent.check is None or can_lose_check(fleet, agent):
+        return False
+    return all(fault.service != "checks" for fault in fleet.service_failures)
+
+
+def can_lose_check(fleet: Fleet, agent: AgentView) -> bool:
+    """Return whether an agent's check may pass to another in its shared folder, so that no push can wait for it."""
+    if agent.task or (agent.check and agent.check.has_tries_left):
+        return False
+    folder = agent.work_folder
+    if not any(row.is_shared and row.root == folder for row in fleet.rows.values()):
+        return False
+    return sum(other.work_folder == folder and has_local_work(other) for other in get_roster(fleet)) > 1
 
 
 def list_held_by_same_cause(fleet: Fleet, check: WorkCheck | None) -> list[str]:
