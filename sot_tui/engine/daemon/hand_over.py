@@ -10,16 +10,19 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths, program
 from sot_tui.base.git.check import CheckState
+from sot_tui.base.plurals import pluralize
 from sot_tui.engine.daemon import restart
 from sot_tui.engine.terminals.row import TerminalPhase
 from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import RUNNING
+from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.setup import services
 from sot_tui.wire import daemon_lock, endpoints
 
@@ -94,16 +97,26 @@ def is_daemon_needed_after_exit(fleet: Fleet, now: float) -> bool:
     )
 
 
-def _describe_running_agents(count: int) -> str:
-    if not count:
+def _describe_running_agents(fleet: Fleet, now: float) -> str:
+    """Say what keeps running, such as "Your 3 agents and 1 shell keep running"."""
+    counts = Counter(agent=count_external_agents_needing_daemon(fleet, now))
+    for row in fleet.rows.values():
+        if row.phase in RUNNING_PHASES:
+            counts["agent" if row.foreground_agent else classify_terminal_program(row)] += 1
+    kinds = [kind for kind, count in counts.items() if count]
+    if not kinds:
         return "No agents are running"
-    return "Your agent keeps running" if count == 1 else f"Your {count} agents keep running"
+    if counts.total() == 1:
+        return f"Your {kinds[0]} keeps running"
+    *others, last = (pluralize(counts[kind], kind) for kind in kinds)
+    listed = f"{', '.join(others)} and {last}" if others else last
+    return f"Your {listed} keep running"
 
 
 def _describe_what_goes_on(fleet: Fleet, now: float) -> str:
     """Return the start of the exit message: what continues after the dashboard has closed."""
     running = count_agents_needing_daemon(fleet, now)
-    parts = [_describe_running_agents(running)] if running else []
+    parts = [_describe_running_agents(fleet, now)] if running else []
     if count_pending_merges(fleet.merges):
         parts.append("The merge queue continues")
     if fleet.planned_tasks:
@@ -112,7 +125,7 @@ def _describe_what_goes_on(fleet: Fleet, now: float) -> str:
         return ". ".join(parts)
     if _has_work_for_other_terminals(fleet, now):
         return "Queued prompts and checks go on"
-    return "Away mode stays on" if fleet.is_away else _describe_running_agents(0)
+    return "Away mode stays on" if fleet.is_away else _describe_running_agents(fleet, now)
 
 
 def _describe_what_stops(fleet: Fleet, now: float) -> str:
@@ -186,9 +199,10 @@ class DaemonHandover:
 
     async def set_agents_still_running_message(self, fleet: Fleet) -> None:
         """Set an exit message that says how many agents keep running, if a background daemon is running any."""
-        running = count_agents_needing_daemon(fleet, self._home.clock.now())
+        now = self._home.clock.now()
+        running = count_agents_needing_daemon(fleet, now)
         holder = await self._blocking(lambda: daemon_lock.read_last_lock_holder(self._home, self._environ))
-        parts = [_describe_running_agents(running)] if running else []
+        parts = [_describe_running_agents(fleet, now)] if running else []
         if fleet.planned_tasks:
             parts.append(_TASKS_STAY)
         if parts and holder.process_kind == "daemon":

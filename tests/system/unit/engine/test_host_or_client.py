@@ -315,3 +315,12 @@ async def test_daemon_started_for_the_rows_ends_a_while_after_the_last_one(comm_
 
 def test_takeover_is_within_three_seconds_even_if_every_pause_runs_in_full() -> None:
     assert RACE_SECS + RECONNECT_SECS + TAKE_OVER_RETRY_SECS < TAKEN_OVER_SECS
+
+
+async def test_exit_message_does_not_count_a_shell_as_an_agent(comm_home: Path) -> None:
+    rows = {"a": ROW, "b": ROW._replace(agent="none", foreground_agent="codex"), "c": ROW._replace(agent="none")}
+    home = put_entries(comm_home)
+    leaving = DaemonHandover(home, environ(), asyncio.to_thread)
+    async with connect(home) as client:
+        await leaving.start_daemon_if_needed(client.fleet._replace(rows=rows), "never")
+    assert leaving.exit_message.startswith("Your 2 agents and 1 shell keep running")
