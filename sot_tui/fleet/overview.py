@@ -197,6 +197,15 @@ class AgentListEntry(NamedTuple):
         return after_project.removeprefix(f"{self.project.name}~")
 
     @property
+    def is_side_shell(self) -> bool:
+        return bool(self.agent.row and self.agent.row.beside)
+
+    @property
+    def _name_without_suffixes(self) -> str:
+        """The name without its machine and what only makes it unique: `shop/shell` for `shop~2/shell~c633`."""
+        return re.sub(r"~[^/]*", "", self.name.removesuffix(f"@{self.project.machine}"))
+
+    @property
     def is_named_after_project(self) -> bool:
         """Whether the agent's name is just its project's, so that its program is the better thing to call it by."""
         # A name can have a machine after `@`, a suffix after `~`, and folders in front.
@@ -219,12 +228,15 @@ class AgentListEntry(NamedTuple):
             return self.label.title
         if self.command_as_title:
             return self.command_as_title
-        if self.agent.row and self.agent.row.beside:
-            return re.sub(r"~[^/]*$", "", self.short_name)  # only two idle shells need telling apart
-        # The list already names the project, so an agent with the same name is called by its program.
-        if self.is_named_after_project and self.program_is_agent:
-            return self.program
-        return self.short_name
+        if self.is_side_shell:
+            _, _, after_project = self._name_without_suffixes.rpartition(f"{self.project.name}/")
+            return after_project
+        return self.program if self._is_called_by_program else self.short_name
+
+    @property
+    def _is_called_by_program(self) -> bool:
+        # The list already names the project, and the number of a terminal in a shared folder says nothing.
+        return self.is_named_after_project and (self.program_is_agent or self.short_name.isdigit())
 
     @property
     def program(self) -> str:
@@ -240,8 +252,17 @@ class AgentListEntry(NamedTuple):
         machine = f" on {self.project.machine}" if self.project.machine else ""
         if self.label.title or self.command_as_title:
             return quote_title(self.title) + machine
+        if self.is_side_shell:
+            return f"shell in {self._name_without_suffixes.removesuffix('/shell')}{machine}"
         name = self.name.removesuffix(f"@{self.project.machine}")
         return f"{self.program} in {name}{machine}" if self.is_named_after_project else self.name
+
+    @property
+    def caption_in_folder(self) -> str:
+        """The caption for a sentence that already says which folder is meant: `“Rate limiter”` or `Codex`."""
+        if self.label.title:
+            return self.caption
+        return self.program if self._is_called_by_program and not self.machine else self.name
 
 
 def quote_title(title: str) -> str:

@@ -39,6 +39,7 @@ _DETAILS_FROM_CELLS = 50
 """With this much room in a row, the age and the vendor are shown even if that shortens a title."""
 _MIN_SUMMARY_CELLS = 12
 _AMPLE_SUMMARY_CELLS = 24
+_WIDE_GAP_CELLS = 8
 _AT_REST = frozenset({State.IDLE, State.DONE})
 _CACHED_ROWS = 256
 """More than any screen has."""
@@ -288,8 +289,8 @@ def _render_columns(entry: EntryAppearance, summary: str, room: int) -> list[Sty
     free = room - _measure(before) - _measure(after)
     if word:
         title_cells = max(aligned, least_title)
-    elif entry.line.state is State.BLOCKED:
-        # A question can be answered from the list, so it leaves its column before it is cut.
+    elif entry.line.state is State.BLOCKED or aligned - entry.title.width >= _WIDE_GAP_CELLS:
+        # A summary leaves its column rather than be cut beside a wide gap. A question does so for any gap.
         title_cells = max(entry.title.width + 1, min(aligned, free - 1 - show.cell_width(summary)))
     else:
         title_cells = max(entry.title.width + 1, aligned)

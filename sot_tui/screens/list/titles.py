@@ -171,6 +171,9 @@ def build_titles(
 
 def _tell_apart(twins: Sequence[AgentListEntry]) -> dict[str, str]:
     """Return a suffix for each of the lines that have one title: their vendors, else places, else names."""
+    if all(line.is_side_shell for line in twins):  # their names differ only by ids
+        oldest_first = sorted(twins, key=lambda line: (line.agent.row.run_stamp if line.agent.row else 0, line.name))
+        return {line.identity: f" ({number})" for number, line in enumerate(oldest_first[1:], 2)}
     for texts in zip(*((line.label.kind, line.label.place, line.short_name) for line in twins), strict=True):
         if len(set(texts)) == len(twins):
             break

@@ -38,7 +38,7 @@ def predict_reason_to_keep_worktree(
     """
     for occupant in present:
         if occupant.command:
-            return f"{occupant.name} is running {occupant.command}; end it first"
+            return f"a shell there is running {occupant.command}; end it first"
         if occupant.in_turn or (occupant.row and not occupant.at_rest):
             reason = "has not finished its turn" if occupant.in_turn else "may still be busy; end it first"
             return f"{occupant.name} {reason}"

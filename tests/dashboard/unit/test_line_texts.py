@@ -9,7 +9,7 @@ from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import arranging, entry_text, titles, wording
+from sot_tui.screens.list import arranging, entry_rows, entry_text, titles, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
 from sot_tui.screens.terminals import heading, wall
@@ -229,3 +229,21 @@ def test_escape_in_text_is_shown_as_a_symbol(render):
 )
 def test_titles_are_cut_at_the_end_unless_that_makes_two_alike(shortened):
     assert titles.shorten_titles({title: title for title in shortened}, 20) == shortened
+
+
+async def test_shells_of_a_second_agent_in_a_folder_show_no_ids():
+    window = Window({"api": "o"})
+    owner = window.scene.fleet.rows["api"]._replace(label="api~2")
+    shells = {key: owner._replace(id=key, agent="none", handle="", beside="api") for key in ("c633.sh", "c6c7.sh")}
+    change(window.scene, rows={"api": owner, **shells})
+    lines = [window.entry(key) for key in shells]
+    assert {(line.title, line.caption) for line in lines} == {("shell", "shell in api")}
+    built = titles.build_titles([(line.sort_key.section, line) for line in lines], {})
+    assert [title.suffix for title in built.values()] == ["", " (2)"]
+
+
+async def test_summary_is_not_cut_beside_a_wide_gap():
+    text = entry_text.EntryText((), "No new messages", ((), (), ()))
+    columns = entry_rows.Columns(title=40, word=9)
+    shown = entry_rows.EntryAppearance(Window({"api": "o"}).entry("api"), text, titles.LineTitle(("api",)), columns)
+    assert text.summary in "".join(span.text for span in entry_rows.render_entry_row(shown, arranging.EMPTY))
