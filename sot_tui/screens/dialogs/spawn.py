@@ -1,7 +1,7 @@
 """The "Start an agent" dialog: a task, and one line that says who works on it, where, when and in which mode.
 
 The task becomes the agent's first prompt. An error is shown in the form, and the field that caused it gets focus. The
-form's values are kept as a draft until it starts. A git worktree is created only if the form showed that it would be.
+form's values are kept as a draft until it starts. Until the user chooses a location, it follows the folder.
 """
 
 from __future__ import annotations
@@ -241,26 +241,24 @@ class StartAgentDialog(Dialog[str]):
         self._fields.read_condition()
         self._suggestions.accept_highlighted_project()
         if not self._suggestions.is_folder_list_up_to_date and self._form.folder.strip():
-            self._load_project_defaults_and_start_agent(self._form.shown_location)
+            self._load_project_defaults_and_start_agent()
         else:
-            self._validate_and_start(self._form.shown_location)
+            self._validate_and_start()
 
     @work(group=OPENING, exit_on_error=False)
-    async def _load_project_defaults_and_start_agent(self, where: str) -> None:
-        """Fetch the typed folder's defaults, and then start unless the folder or the machine has changed.
-
-        `where` is the folder itself or a new worktree, as shown when the user submitted the form.
-        """
+    async def _load_project_defaults_and_start_agent(self) -> None:
+        """Fetch the typed folder's defaults, and then start unless the folder or the machine has changed."""
         typed = self._form.folder
         machine = self.machine_state
         await self._suggestions.load_folders(typed)
         is_unchanged = machine is self.machine_state and self._suggestions.listed_path == typed
         if self.is_open and is_unchanged and not self._fields.is_starting:
-            self._validate_and_start(where)
+            self._validate_and_start()
 
-    def _validate_and_start(self, where: str) -> None:
+    def _validate_and_start(self) -> None:
         folders = self._suggestions.folders
         texts = self._fields.texts
+        where = self._form.shown_location
         request = self._form.build_request(folders, get_known_env_vars_of_machine(self.machine_state))
         if isinstance(request, CreateRow) and where == WORKTREE and self._suggestions.project and not folders.in_git:
             request = FormError("where", "A worktree needs a git repository, and this folder is not in one")

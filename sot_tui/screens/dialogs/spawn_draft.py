@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _SLOT = f"{FIELD_PREFIX}start"
 _STORED_FIELDS = (
-    *("agent", "command", "machine", "folder", "where", "branch", "base"),
+    *("agent", "command", "machine", "folder", "where", "prefers_folder", "branch", "base"),
     *("account", "typed_arguments", "name", "modes", "when", "tries", "review"),
 )
 

@@ -159,11 +159,9 @@ class StartFormFields:
 
     def note_focus(self, focused: Widget | None) -> None:
         """Highlight the label of the focused field."""
-        for name, row in self._rows.items():
+        for row in self._rows.values():
             has_focus = focused is not None and row in focused.ancestors
             row.query_one(".spawn-label").set_class(has_focus, "here")
-            if has_focus and name in {"where", "branch", "base"}:
-                self._form.visited_location = True
 
     # -- changes -------------------------------------------------------------------------------------------------------
 

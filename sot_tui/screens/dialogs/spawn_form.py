@@ -86,8 +86,8 @@ class StartAgentForm:
     review: bool = False
     shown_location: str = dataclass_field(default=HERE, compare=False)
     """The choice of folder or worktree that the form shows, whether the user made it or the form proposed it."""
-    visited_location: bool = False
-    """Whether the cursor has been in the fields about the worktree."""
+    prefers_folder: bool = False
+    """Whether the user chose "this folder" for an earlier folder. That holds for any other that is not in use."""
     keeps_worktree: bool = False
     """Whether a proposed worktree stays selected, although the folder that it was proposed for has been changed."""
     is_folder_from_draft: bool = dataclass_field(default=False, compare=False)
@@ -133,7 +133,7 @@ class StartAgentForm:
         """Prefill the folder, defaulting to the working directory. A form that the user has edited keeps its folder."""
         if not self.is_draft or not self.folder:
             self.folder = self.prefilled = self._choose_default_folder(folder)
-            self.visited_location = self.keeps_worktree = False
+            self.prefers_folder = self.keeps_worktree = False
             if self.where == HERE:  # it must not share another folder unasked
                 self.where = ""
         self.is_folder_from_draft = self.folder.rstrip("/") != self._choose_default_folder(folder).rstrip("/")
@@ -141,16 +141,18 @@ class StartAgentForm:
     def change_folder(self, folder: str) -> None:
         """Change the folder that the agent will start in.
 
-        If the form was proposing a new worktree and the user has already filled in other fields, it keeps proposing one
-        for the new folder.
+        A proposed worktree stays only if the user has typed its branch or its base.
         """
-        has_accepted = self.visited_location or bool(self.task.strip() or self.name or self.branch or self.base)
-        if has_accepted and self.shown_location == WORKTREE:
-            self.keeps_worktree = True
-        if self.where == HERE and folder.rstrip("/") != self.folder.rstrip("/"):
-            self.where = ""  # that choice was about the other folder
+        self.keeps_worktree = self.shown_location == WORKTREE and bool(self.branch or self.base)
+        if folder.rstrip("/") != self.folder.rstrip("/"):
+            self._withdraw_consent_to_share()
         self.folder = folder
         self.is_folder_from_draft = False
+
+    def _withdraw_consent_to_share(self) -> None:
+        if self.where == HERE:
+            self.where = ""
+            self.prefers_folder = True
 
     def choose_folder_or_worktree(
         self, *, is_in_git: bool | None, is_in_use: bool, was_last_choice: bool = False
@@ -159,10 +161,11 @@ class StartAgentForm:
 
         An explicit choice by the user wins. Otherwise the result is `WORKTREE` if another agent uses the folder, the
         project's last agent got one, the task waits, or `keeps_worktree` is set, but never for a folder outside git.
-        `is_in_git` is None if that is not known yet.
+        With `prefers_folder`, only the first reason counts. `is_in_git` is None if that is not known yet.
         """
         suits_agent = (was_last_choice or self.waits) and self.is_chosen_program_an_agent
-        wants_worktree = is_in_git is not False and (is_in_use or self.keeps_worktree or suits_agent)
+        is_proposed = (self.keeps_worktree or suits_agent) and not self.prefers_folder
+        wants_worktree = is_in_git is not False and (is_in_use or is_proposed)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
@@ -196,6 +199,7 @@ class StartAgentForm:
         if machine != self.machine:
             self.prefilled_by_machine[self.machine] = self.prefilled
             self.machine = machine
+            self._withdraw_consent_to_share()
             proposed = self._choose_default_folder(folder or self.prefilled_by_machine.get(machine, ""))
             self.folder = proposed if self.folder in {"", self.prefilled} else self.folder
             self.prefilled = proposed

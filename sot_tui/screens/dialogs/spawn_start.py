@@ -155,7 +155,7 @@ class AgentStarter:
             machine.update_agent_marks(key, name=name)
         await machine.wait_until_terminal_listed(result.row)
         line = machine.find_agent_list_entry(key)
-        started = f"Started {line.name if line else 'an agent'}"
+        started = f"Started {line.caption_in_folder if line else 'an agent'}"
         if result.warnings:
             base = f" from {result.base}" if result.base else ""
             machine.show_error("; ".join((started + base, *result.warnings)))

@@ -356,5 +356,5 @@ def _name_agents_using_folder(machine: MachineState, project: str, *, counts_out
             counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone
             root = line.agent.root if counts and line.agent.is_local else ""
         if root == project:
-            occupants.append(line.name)
+            occupants.append(line.caption_in_folder)
     return ", ".join(sorted(occupants))

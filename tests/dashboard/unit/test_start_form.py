@@ -206,3 +206,12 @@ async def test_form_starts_nothing_if_it_cannot_do_what_it_shows_and_outside_tex
         await task.paste("a\x1bb\rc")
         assert "\x1b" not in task.text
         assert task.text.endswith("b\nc")
+
+
+@pytest.mark.parametrize("change", [StartAgentForm.change_folder, StartAgentForm.select_machine])
+def test_choice_of_this_folder_carries_over_to_a_free_folder_only(change):
+    form = StartAgentForm("/src/a", where=HERE)
+    change(form, "other")
+    assert not form.agrees_to_share
+    assert form.choose_folder_or_worktree(is_in_git=True, is_in_use=True) == WORKTREE
+    assert form.choose_folder_or_worktree(is_in_git=True, is_in_use=False, was_last_choice=True) == HERE

@@ -182,7 +182,7 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
         assert form(opened).query_one("#spawn-folder").value == str(tree)
         await opened.pilot.press("tab", "enter", *"cat", "ctrl+s")
         await until_started(opened, tree.name)
-        assert opened.app.dashboard.last_outcome.message == f"Started Api/fix-login in {tree}"
+        assert opened.app.dashboard.last_outcome.message == f"Started “Fix login” in {tree}"
         assert list(tree.parent.iterdir()) == [tree]
         assert (folder / ".git/worktrees" / tree.name / "sot-tui-worktree").exists()
 
@@ -229,13 +229,15 @@ async def test_form_opens_with_the_selected_project_above_the_recent_folders():
 @pytest.mark.parametrize(
     ("keys", "folder", "makes_worktree"),
     [
-        ("t shift+tab", "/src/free", True),
-        ("tab tab tab shift+tab", "/src/free", True),
+        ("t shift+tab", "/src/free", False),
+        ("tab tab tab shift+tab", "/src/free", False),
+        ("tab tab tab left right shift+tab", "/src/free", True),
+        ("tab tab tab tab b shift+tab shift+tab", "/src/free", True),
         ("shift+tab", "/src/free", False),
         ("t shift+tab", "/plain", False),
     ],
 )
-async def test_worktree_choice_survives_a_folder_correction_if_the_user_had_moved_on(keys, folder, makes_worktree):
+async def test_location_follows_the_folder_until_the_user_chooses_one(keys, folder, makes_worktree):
     async def listed(asked):
         is_project = asked.prefix in {"/src/a", folder}
         return FolderSuggestions(project=asked.prefix * is_project, in_git=is_project and "src" in asked.prefix)
@@ -564,7 +566,7 @@ async def test_only_a_suggested_branch_name_gets_a_number_if_it_is_taken(tmp_pat
         branch.value = "go-3" * typed
         await press(opened)
         await press(opened, "ctrl+s")
-        await opened.until(lambda: ("choose another Branch" if typed else "Started a") in opened.screen_text())
+        await opened.until(lambda: ("choose another Branch" if typed else "Started ") in opened.screen_text())
         asked = [request.worktree for request in opened.engine.commands_of_type(CreateRow)]
         assert asked == (["go-3"] if typed else ["go-2", "go-3", "go-4"])
 
