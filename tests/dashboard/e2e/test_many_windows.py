@@ -263,7 +263,7 @@ def test_next_host_takes_over_the_services_however_a_host_ends_and_repeats_nothi
     windows.served_by(sixth)
     assert holder().process_kind == "daemon"
     last.wait_for_text("ended with 0")
-    said = "sot-tui: Your agent keeps running."
+    said = "sot-tui: Your shell keeps running."
     if not last.has_text(f"{said} Run sot-tui to come back"):
         assert last.has_text(f"{said} The background service is still starting"), last.text()
         assert time.monotonic() - left_at >= DAEMON_START_SECS
