@@ -1,7 +1,7 @@
 """Chooses the agents for the grid's tiles.
 
 It takes the agents that the user has marked. If fewer than two are marked, it adds those that need the user or are
-working. A tile keeps its position until a more important agent needs the space.
+working, and the selected one. A tile keeps its position until a more important agent needs the space.
 """
 
 from __future__ import annotations
@@ -46,7 +46,8 @@ def choose_agents_for_tiles(
         if can_show_agent_as_tile(dashboard.get_machine(line), line)
     )
     sections = {line.identity: line.sort_key.section for line in lines}
-    wanted = [key for key in sections if key in dashboard.marked]
+    # The list's order changes with the agents' states, but marked ones should have the same tiles each time.
+    wanted = sorted([key for key in sections if key in dashboard.marked][:capacity])
     if len(wanted) < MIN_TILES:
         # The tile under the cursor comes first, then the list's sections in order. Within a section, the agents that
         # have a tile already come first.
@@ -57,6 +58,8 @@ def choose_agents_for_tiles(
         wanted += [key for key in ranked if sections[key] in _ACTIVE or key in previous]
         if len(wanted) < MIN_TILES:
             wanted += [key for key in ranked if key not in wanted]
+        elif selected in sections and selected not in wanted:
+            wanted.append(selected)
     wanted = wanted[:capacity]
     new = (key for key in wanted if key not in previous)
     # A new agent takes the place of one that has left, so that the others do not move.

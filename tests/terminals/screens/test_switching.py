@@ -135,6 +135,18 @@ async def test_grid_types_in_place_resizes_only_that_tile_and_gives_the_room_bac
         assert size_of(one, "web") == (100, 30)
 
 
+async def test_grid_has_the_selected_agent_and_marked_ones_get_the_same_tiles_each_time():
+    async with open_scene({"api": "* Busy", "web": "* Busy", "zoo": "o"}) as one:
+        await press(one, "G", "w")
+        assert one.app.screen.selected == "row:zoo"
+        await press(one, "escape", "plus", "g", "plus", "w")
+        before = one.app.screen.shown
+        await press(one, "escape")
+        one.engine.put("zoo", "? make")
+        await press(one, "w")
+        assert one.app.screen.shown == before == ["row:api", "row:zoo"]
+
+
 async def test_zoom_from_the_grid_keeps_the_full_size_and_returns():
     async with open_scene(THREE) as one:
         await burst(one, f"w\ra{F12}Zb")
