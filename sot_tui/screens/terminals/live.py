@@ -12,6 +12,7 @@ from textual.message import Message
 from sot_tui.engine.client import EngineClient, TerminalUnavailable
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.screens.terminals.picture import TerminalDisplay
+from sot_tui.screens.terminals.searching import SearchableTerminalDisplay
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalViewer
@@ -25,7 +26,7 @@ DEBOUNCE_SECS = 0.15
 """Debounce delay: while the list cursor moves faster than this, no terminal is opened."""
 
 
-class AutoConnectingTerminalView(TerminalDisplay):
+class AutoConnectingTerminalView(SearchableTerminalDisplay):
     """A read-only view of an agent's terminal that connects and reconnects by itself."""
 
     class Copied(Message):
