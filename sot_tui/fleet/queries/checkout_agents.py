@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.terminals import classify_terminal_program
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
@@ -16,7 +16,8 @@ def list_agents_in_checkout(fleet: Fleet, top: str) -> list[AgentView]:
 
     def works_there(agent: AgentView) -> bool:
         is_user = agent.is_registered and agent.address == fleet.operator
-        if is_user or agent.kind == catalog.SHELL.key or not agent.is_local:
+        is_shell = not agent.kind and classify_terminal_program(agent.row) == "shell"
+        if is_user or is_shell or not agent.is_local:
             return False
         git = fleet.git.get(agent.work_folder)
         return top == (git.top if git else agent.work_folder)
