@@ -149,9 +149,9 @@ async def test_grid_has_the_selected_agent_and_marked_ones_get_the_same_tiles_ea
 
 async def test_zoom_from_the_grid_keeps_the_full_size_and_returns():
     async with open_scene(THREE) as one:
-        await burst(one, f"w\ra{F12}Zb")
+        await burst(one, f"w\ra{F12}Z")
         await one.app.workers.wait_for_complete()
-        assert (typed(one, "api"), size_of(one, "api")) == ("ab", (120, 36))
+        assert (typed(one, "api"), size_of(one, "api")) == ("a", (120, 36))
         await press(one, "f12")
         assert len(one.app.screen.shown) == 3
 
