@@ -218,6 +218,7 @@ class HandOverDialog(Dialog[Target | None]):
         row = self._line.agent.row
         command = HandOverWork(row.id if row else "", self._target.successor, text, self._plan.notes)
         try:
+            await self._draft.save_now()
             outcome = await self.machine_state.client.run_command(command)
         finally:
             self._is_sending = False

@@ -62,6 +62,10 @@ class FieldDraft:
         self._stop_timer()
         self._timer = asyncio.get_running_loop().call_later(AUTOSAVE_SECS, self._store.sync_later, self._draft)
 
+    async def save_now(self) -> None:
+        if not self._draft.is_empty:
+            await self._store.save(self._draft)
+
     def mark_failed(self, error: str) -> None:
         self._draft.send_error = error
         self._store.sync_later(self._draft)

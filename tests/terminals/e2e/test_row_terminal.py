@@ -50,7 +50,7 @@ class Asks(App):
 Asks().run()
 """
 """A Textual program that takes keys and clicks."""
-LOOKS = r"\x1b[2J\x1b[H\x1b[31mred\x1b[38;2;1;2;3mtrue\x1b[0;2mdim\x1b[0;4:3mcurly\x1b[0;9mstrike\x1b[0m漢ok\r\n"
+LOOKS = r"\x1b[2J\x1b[H\x1b[31mred\x1b[38;2;101;202;203mtrue\x1b[0;2mdim\x1b[0;4:3mcurly\x1b[0;9mstrike\x1b[0m漢ok\r\n"
 
 
 @pytest.fixture
@@ -143,7 +143,7 @@ def test_terminal_shows_the_cells_and_styles_that_the_agent_draws(
     terminal = opened(open_dashboard, "listening")
     terminal.until(lambda: "redtruedimcurlystrike漢ok" in terminal.text(), "its text")
     line = next(line for line in terminal.tmux("capture-pane", "-p", "-e").split("\n") if "curly" in line)
-    for words in ("38;2;1;2;3", "4:3", "9m"):
+    for words in ("38;2;101;202;203", "4:3", "9m"):
         assert words in line, line
 
 

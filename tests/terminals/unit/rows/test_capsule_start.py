@@ -71,7 +71,7 @@ class Start:
         monkeypatch.setattr(run_folder, "RunFolderWriter", create_writer)
         monkeypatch.setattr(run_folder, "is_recording_enabled", lambda _: False)
         monkeypatch.setattr(capsule, "AgentProcess", self._start_agent)
-        monkeypatch.setattr(capsule, "AgentRun", lambda *_: None)
+        monkeypatch.setattr(capsule, "AgentRun", lambda *_: SimpleNamespace(emulation=SimpleNamespace()))
         monkeypatch.setattr(capsule, "CapsuleLoop", lambda *_: SimpleNamespace(serve_until_exit=int))
         monkeypatch.setattr(os, "killpg", lambda *args: self.signals.append(args))
         monkeypatch.chdir(folder)
