@@ -36,6 +36,8 @@ _BUTTONS = {1: "left", 2: "middle", 3: "right"}
 _SHOW = "\x1b[?25h"
 _HIDE = "\x1b[?25l\x1b[0 q"
 WHEEL_LINES = 3
+_SENDING: set[asyncio.Task[None]] = set()
+"""Keeps the tasks that send input alive, since the event loop refers to them only weakly."""
 
 
 class _ResizeRequest(NamedTuple):
@@ -230,7 +232,10 @@ class TerminalView(AutoConnectingTerminalView):
     def _start_sending_input(self) -> None:
         if self._pending and self._viewer is not None and not self.is_sending_input:
             self._sending_to = self._viewer
-            self.run_worker(self._send_queued_input(self._viewer, self._pending), exit_on_error=False)
+            # A worker would be cancelled when the widget closes, as a tile does, and lose the remaining input.
+            task = asyncio.create_task(self._send_queued_input(self._viewer, self._pending), name="terminal input")
+            _SENDING.add(task)
+            task.add_done_callback(_SENDING.discard)
 
     def _close_viewer_connection(self, viewer: TerminalViewer) -> None:
         if viewer is not self._sending_to:  # otherwise `_send_queued_input` closes it after the remaining input

@@ -1,5 +1,7 @@
 """Typing beside the rail and in the grid: keys reach the terminal that the user chose, or nothing at all."""
 
+import asyncio
+
 import pytest
 
 from sot_tui.engine.client import AnswerDialog, MarkTurnSeen
@@ -165,6 +167,21 @@ async def test_shell_opens_beside_its_agent_and_two_keys_change_sides():
         one.engine.put("zoo", "-")
         await one.until(lambda: one.app.screen is one.nav)
         assert one.lines.selected_key == "row:api"
+
+
+async def test_slow_terminal_gets_its_keys_after_its_tile_has_closed():
+    async with open_scene(THREE) as one:
+        viewer = one.engine.viewers["api"]
+        takes_keys = asyncio.Event()
+
+        async def send_keys(pressed):
+            await takes_keys.wait()
+            viewer.typed += pressed
+
+        viewer.send_keys = send_keys
+        await press(one, "w", "enter", "g", "o", "f12", "escape")
+        takes_keys.set()
+        await one.until(lambda: typed(one, "api") == "go")
 
 
 def wide_scene(text):
