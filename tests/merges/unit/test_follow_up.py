@@ -131,7 +131,8 @@ def test_merge_key_opens_no_new_plan_for_work_that_is_queued_or_has_a_pull_reque
     opened = []
     assert open_for(window.find_agent_list_entry("row:a")) == "MergeQueueDialog"
     request = SimpleNamespace(pull=SimpleNamespace(state="open"), part=None)
-    agent = SimpleNamespace(id="row:b", pull_request=request, decision=None)
+    agent = SimpleNamespace(id="row:b", pull_request=request, decision=None, task=None)
+    monkeypatch.setattr(opening, "find_git_status", lambda *_: None)
     for is_blocked, dialog in ((False, "PullRequestDialog"), (True, "MergeDialog")):
         assert open_for(SimpleNamespace(agent=agent, machine="", identity="row:b", is_blocked=is_blocked)) == dialog
     window.dashboard.marked.add("row:b")
