@@ -73,9 +73,13 @@ def has_unprocessed_messages(pump: MessagePump) -> bool:
     return pump._task is not None and bool(queue.values or not queue.ready_event._waiters)
 
 
+def is_paint_pending(widget: Widget) -> bool:
+    return widget._repaint_required
+
+
 def paint_now(widget: Widget) -> None:
     """Paint a widget's changes, without the messages and the timer that Textual would pass them through."""
-    if widget._repaint_required and widget.is_attached:
+    if is_paint_pending(widget) and widget.is_attached:
         widget._repaint_required = False
         screen = widget.screen
         screen._dirty_widgets.add(widget)

@@ -360,7 +360,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     def _get_line_state(self, line: int) -> _LineState:
         shown = self._viewport.get_line(line)
-        return (shown.cells if shown else None, self._list_highlights(line, shown), self.outer_size.width)
+        has_highlights = self._search_results.matches or self._selected_range or self._drawn_cursor
+        highlights = self._list_highlights(line, shown) if has_highlights else ()
+        return (shown.cells if shown else None, highlights, self._arranged_size[0])
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""

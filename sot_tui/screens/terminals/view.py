@@ -17,7 +17,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
-from sot_tui.screens.internals.widgets import paint_now
+from sot_tui.screens.internals.widgets import is_paint_pending, paint_now
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS
 from sot_tui.screens.terminals.viewport import CellPosition
@@ -169,9 +169,9 @@ class TerminalView(AutoConnectingTerminalView):
         )
         column = -1 if cursor is None else cursor.column
         state = None
-        if cursor is not None and self._screen is not None and 0 <= column < self.size.width:
+        if cursor is not None and self._screen is not None and 0 <= column < self.outer_size.width:
             sequence = f"{_SHOW}\x1b[{self._screen.cursor_shape} q" if self._screen.cursor_visible else _HIDE
-            state = (self.content_region.offset + Offset(column, cursor.line), sequence)
+            state = (self.region.offset + Offset(column, cursor.line), sequence)
         if state == self._cursor_state:
             return
         previous = self._cursor_state
@@ -183,7 +183,8 @@ class TerminalView(AutoConnectingTerminalView):
         if previous is None or previous[1] != state[1]:
             write_to_terminal(self.app, state[1])
         # The cursor only moves with the next paint, so force one.
-        self.refresh(Region(0, cursor.line if cursor else 0, self.size.width, 1))
+        if not is_paint_pending(self):
+            self.refresh(Region(0, cursor.line if cursor else 0, self.outer_size.width, 1))
 
     def _sync_driver_key_parsing_mode(self) -> None:
         driver = get_terminal_driver(self.app)
