@@ -28,7 +28,8 @@ async def test_top_bar_counts_each_kind_of_need(width, text):
         assert opened.widget_text("#top").strip() == text
 
 
-async def test_selection_stays_after_the_last_question_is_answered():
+async def test_selection_stays_after_the_last_question_is_answered(monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.terminals.question.READ_SECS", 0)
     async with open_scene({"asks": "? make", "done": "+ Fixed"}) as opened:
         await press(opened, "j", "k")
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
