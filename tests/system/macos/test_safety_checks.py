@@ -147,7 +147,9 @@ def test_worktree_is_kept_while_a_program_works_in_it(any_system):
 
 @simulated
 def test_worktree_is_kept_if_the_working_folders_are_hidden(mac):
-    blocker = run(mac, "python", "-c", REMOVAL_BLOCKER, mac.project, SIMULATED_SANDBOX="1")
+    # In a container, the tests share the session of pid 1. A process in that session counts as a system service.
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=mac.project, start_new_session=True):
+        blocker = run(mac, "python", "-c", REMOVAL_BLOCKER, mac.project, SIMULATED_SANDBOX="1")
     assert blocker == "the system does not tell whether a process works in it"
 
 
