@@ -28,10 +28,12 @@ async def test_top_bar_counts_each_kind_of_need(width, text):
         assert opened.widget_text("#top").strip() == text
 
 
-async def test_selection_stays_after_the_last_question_is_answered(monkeypatch):
-    monkeypatch.setattr("sot_tui.screens.terminals.question.READ_SECS", 0)
+async def test_selection_stays_after_the_last_question_is_answered():
     async with open_scene({"asks": "? make", "done": "+ Fixed"}) as opened:
-        await press(opened, "j", "k")
+        # The user goes to the question, so it takes an answer at once. Two moves within one frame would cancel out.
+        await press(opened, "j")
+        await opened.until(lambda: opened.nav.pane.shown_question.question is None)
+        await press(opened, "k")
         await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
         await press(opened, "1")
         await opened.until(lambda: "Answered asks" in opened.screen_text())
