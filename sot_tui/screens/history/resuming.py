@@ -210,7 +210,7 @@ async def _ask_how_to_resume_in_occupied_folder(
         )
     offer(
         Dangerous("Replace"),
-        f"Ends {names[0]} and any shell beside it, and continues in its place. No conversation is deleted.",
+        f"Ends {names[0]} and its idle shells, and continues in its place. No conversation is deleted.",
         replace(request, instead_of=running[0].id),
     )
     if folders.can_share:

@@ -116,7 +116,7 @@ def remove_merged_worktree(
         try:
             context.end_row(row)
         except RefusedError:
-            if any(occupant.row == row for occupant in context.list_occupants()):  # a side shell ends with its agent
+            if any(occupant.row == row for occupant in context.list_occupants()):  # an idle shell ends with its agent
                 raise
     if confirmed_rows:
         remove_worktree.wait_until_folder_is_unused(context.home.clock, source.path)
