@@ -19,6 +19,17 @@ async def size(engine, row):
     return screen.columns, screen.lines
 
 
+async def wait_for_prompt(engine, shell):
+    """Wait until a shell is known to be idle. Its terminal notices a command's end only at its next poll."""
+
+    async def is_idle():
+        signs = (await engine.rows.screens.read_screen(shell)).signs
+        return signs.at_prompt and not signs.command
+
+    await eventually(lambda: engine.rows.get_capsule_client(shell))
+    await eventually(is_idle)
+
+
 async def test_row_has_one_side_shell_without_a_handle_until_it_is_removed(comm_home, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/sh")
     folder = project(comm_home)
@@ -36,6 +47,7 @@ async def test_row_has_one_side_shell_without_a_handle_until_it_is_removed(comm_
     async with engine_on(comm_home) as engine:
         await eventually(lambda: engine.rows.has_finished_startup_checks and shell.row in engine.fleet.rows)
         assert (engine.fleet.rows[shell.row].beside, engine.fleet.rows[shell.row].handle) == (row, "")
+        await wait_for_prompt(engine, shell.row)
         assert (await engine.run_command(OpenShell(shell.row))).row == shell.row
         assert (await engine.run_command(StopAgentTerminal(row, remove=True))).succeeded
         await eventually(lambda: not engine.fleet.rows)
@@ -71,7 +83,8 @@ async def test_busy_shell_is_named_and_outlives_its_agent(comm_home, monkeypatch
         assert [occupant.at_rest for occupant in occupants if occupant.row == busy] == [False]
         second, third = [(await engine.run_command(OpenShell(row))).row for _ in range(2)]
         assert (second == busy, third) == (typed.endswith("&"), second)
-        await eventually(lambda: second in engine.fleet.rows and engine.fleet.rows[second].foreground_program == "")
+        if second != busy:
+            await wait_for_prompt(engine, second)
         await engine.run_command(StopAgentTerminal(row, remove=False))
         assert {left.id for left in engine.rows.list_rows()} == {row, busy}
         await engine.run_command(StopAgentTerminal(row, remove=True))
