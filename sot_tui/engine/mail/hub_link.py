@@ -330,6 +330,14 @@ async def _close_ssh(process: Process) -> None:
         with suppress(TimeoutError):  # reap the process while the event loop still runs
             async with asyncio.timeout(EXIT_WAIT_SECS):
                 await process.wait()
+                await _collect_stdin_error(process)
+
+
+async def _collect_stdin_error(process: Process) -> None:
+    """Take the error of a write to an ssh that had exited. If nobody does, asyncio prints it with a traceback."""
+    if process.stdin is not None:
+        with suppress(OSError):
+            await process.stdin.wait_closed()
 
 
 async def _stop_ssh(process: Process) -> None:
