@@ -48,29 +48,40 @@ def accept(night, name):
     assert outcome["good"], outcome
 
 
+def wait_until_half_done(night, name):
+    """Wait until a task has made the file `half`, and the service knows that its prompt has arrived."""
+    until((night.tree(name) / "half").exists, night.describe)
+    until(lambda: night.lines()[f"shop/{name}"]["queue"]["count"] == 0, night.describe)
+
+
 def use_up_time(machine):
-    """Store that the first task has worked for all of its time. A short limit would also stop its next attempt."""
+    """Leave the first task one second of its time.
+
+    On a slow machine, a short limit would stop it before its command has begun, and would stop its next attempt too.
+    """
     file = Path(task_file.task_file_path(os.environ))
     until(lambda: json.loads(file.read_text())["tasks"][0]["stage"] == task_file.RUNNING)
     machine.stop()
     contents = json.loads(file.read_text())
     first = contents["tasks"][0]
-    first["worked"] = first["task"]["time_limit"]
+    first["worked"] = first["task"]["time_limit"] - 1
     file.write_text(json.dumps(contents))
     machine.start()
 
 
 def test_task_at_its_time_limit_is_stopped_frees_its_place_and_can_continue(night, machine):
     machine.write(".local/bin/continue", "#!/bin/sh\ntouch rest\n").chmod(0o755)
-    night.plan("loop", "touch half; echo $$ >~/pid; exec sleep 600", time_limit=3)
+    night.plan("loop", "echo $$ >~/pid; touch half; exec sleep 600", time_limit=600)
     night.plan("follower", "touch follower", "after", "loop")
     night.plan("other", "touch other")
+    wait_until_half_done(night, "loop")
+    use_up_time(machine)
     night.wait_for(loop="interrupted", other="passed", follower="held: shop/loop was stopped at its time limit")
     until(lambda: processes.read_process_status(int((machine.home / "pid").read_text())) is None)
     night.kill_service()
     machine.start()
     night.wait_for(loop="interrupted")
-    assert night.lines()["shop/loop"]["summary"] == "stopped at its time limit of 3s"
+    assert night.lines()["shop/loop"]["summary"] == "stopped at its time limit of 10m"
     assert is_running(night, "loop")
     assert machine.run_engine_command("continue_limited")["good"]
     night.wait_for(loop="passed", follower="passed")
@@ -78,10 +89,13 @@ def test_task_at_its_time_limit_is_stopped_frees_its_place_and_can_continue(nigh
 
 
 def test_stopped_task_that_goes_on_by_itself_is_stopped_again_unless_the_user_typed(night, machine):
-    night.plan("loop", "echo 'touch again; exec sleep 600' >~/next; exec sleep 600", time_limit=3)
-    until((night.tree("loop") / "again").exists, night.describe)
+    machine.write("next", "exec sleep 601")
+    night.plan("loop", "touch half; exec sleep 600", time_limit=600)
+    wait_until_half_done(night, "loop")
+    use_up_time(machine)
     (log,) = machine.home.glob(".claude/projects/*/*.jsonl")
     until(lambda: log.read_text().count("interrupted by user") == 2, night.describe)
+    assert night.heard()[1:] == ["exec sleep 601"]
     assert night.states() == {"loop": "interrupted"}
     AgentInRow(machine, night.lines()["shop/loop"]["row"]).submit_prompt("true")
     night.wait_for(loop="passed")
