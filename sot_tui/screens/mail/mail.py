@@ -315,10 +315,10 @@ class InboxScreen(MessageListScreen):
             )
         return "No messages" if self._has_loaded else ""
 
-    def replace_cached_message(self, message: InboxMessage) -> None:
+    def mark_cached_message_opened(self, message: InboxMessage) -> None:
         cached = self._messages.get(message.line)
         if message.inbox == self.handle and cached is not None and cached.mark == message.mark:
-            self._messages[message.line] = message
+            self._messages[message.line] = replace(cached, opened=True)
             self.update_title()
 
     def selected_message(self) -> InboxMessage | None:

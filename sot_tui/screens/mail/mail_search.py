@@ -153,9 +153,11 @@ class MailResultsScreen(MessageListScreen):
     def message_for_key(self, key: str) -> InboxMessage | None:
         return self._messages.get(key)
 
-    def replace_cached_message(self, message: InboxMessage) -> None:
-        if _make_message_list_key(message) in self._messages:
-            self._messages[_make_message_list_key(message)] = message
+    def mark_cached_message_opened(self, message: InboxMessage) -> None:
+        key = _make_message_list_key(message)
+        cached = self._messages.get(key)
+        if cached is not None and cached.mark == message.mark:
+            self._messages[key] = replace(cached, opened=True)
 
     def show_title(self, heading: str, details: str) -> None:
         """Set the screen's title line: `heading` in bold, then `details` and the progress of the search."""

@@ -117,8 +117,8 @@ class MessageListScreen(BaseScreen[None]):
     def update_title(self) -> None: ...
 
     @abstractmethod
-    def replace_cached_message(self, message: InboxMessage) -> None:
-        """Replace the cached copy of a message that has just been marked as opened."""
+    def mark_cached_message_opened(self, message: InboxMessage) -> None:
+        """Mark the cached copy of a message as opened. That copy may be newer, so it keeps its other fields."""
 
     def build_header_widgets(self) -> list[Widget]:
         """Return extra widgets to place between the title and the message list."""
@@ -329,10 +329,9 @@ class MessageListScreen(BaseScreen[None]):
     @work(group="mark", exit_on_error=False)
     async def _record_that_message_was_opened(self, message: InboxMessage) -> None:
         await self.machine_state.run_and_report(MarkMessageOpened(message))
-        opened = replace(message, opened=True)
-        self.replace_cached_message(opened)
-        if self._is_message_displayed(message):
-            self._shown = opened
+        self.mark_cached_message_opened(message)
+        if self._shown and self._is_message_displayed(message):
+            self._shown = replace(self._shown, opened=True)
         if self.is_open:
             self.get_cached_child("index", LineList).repaint()
 

@@ -186,7 +186,7 @@ async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_mark
 
         other = replace(second, text="other", mark="other")
         await load(MessagePage(ME, (other,), 2))
-        screen.replace_cached_message(second)
+        screen.mark_cached_message_opened(second)
         assert (screen.message_for_key("1"), screen.message_for_key("2")) == (None, other)
         newest = MessagePage(ME, (other,), 2)
         older = MessagePage(ME, error="older ones are unreadable")

@@ -13,6 +13,7 @@ from textual.widgets import Input
 from sot_tui.engine.client import (
     MailSearchPosition,
     MailSearchResult,
+    MarkMessageOpened,
     MessageBody,
     MessageKind,
     MessagePage,
@@ -243,6 +244,31 @@ async def test_sent_view_shows_what_was_sent_and_whether_it_was_read(comm_home: 
         assert index(opened).selected_key == index(opened).line_keys[1], "the selection stays with its message"
         await opened.pilot.press("s")
         await wait_for_screen(opened, InboxScreen)
+
+
+async def test_message_that_is_read_while_it_is_marked_as_opened_stays_read(comm_home, monkeypatch):
+    home = put_entries(comm_home, anna=IDLE)
+    mail_to(home, "anna", "which schema?", sender=ME)
+    may_mark = asyncio.Event()
+    async with joined_dashboard(comm_home, size=(140, 30)) as opened:
+        run_command = opened.engine.run_command
+
+        async def mark_late(command):
+            if isinstance(command, MarkMessageOpened):
+                await may_mark.wait()
+            return await run_command(command)
+
+        monkeypatch.setattr(opened.engine, "run_command", mark_late)
+        monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 600)
+        screen = SentMessagesScreen(opened.app.machine_state, ME)
+        await opened.app.push_screen(screen)
+        await opened.until(screen.selected_message)
+        await opened.pilot.press("right")
+        mark_all_read(home, "anna")
+        await opened.until(lambda: screen.selected_message().read)
+        may_mark.set()
+        await opened.until(lambda: screen.selected_message().opened)
+        assert screen.selected_message().read
 
 
 @pytest.mark.parametrize(
