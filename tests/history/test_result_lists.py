@@ -5,11 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.base.git.decisions import Decision
 from sot_tui.engine import client as commands
 from sot_tui.screens.history import finished
 from sot_tui.screens.history.conversations import ConversationHistoryScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.dashboard.unit.list_window import Window, ignore, make_read_only
+from tests.dashboard.unit.list_window import Window, change, ignore, make_read_only
 from tests.support.screens.fleets import NOW
 
 pytestmark = pytest.mark.guard
@@ -68,6 +69,26 @@ async def test_result_is_drawn_and_copied_harmlessly_and_resumed_only_once():
     make_read_only(window.scene)
     await screen.load_results()
     assert [search.may_index for search in window.scene.commands_of_type(commands.SearchConversations)] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("decisions", "reads"),
+    [
+        pytest.param({"tax": Decision("v1"), "cart": Decision("v1")}, 2, id="accepted"),
+        pytest.param({"tax": Decision(rejected_version="v1")}, 2, id="rejected"),
+        pytest.param({}, 2, id="reopened"),
+        pytest.param({"tax": Decision("v1", read_at=NOW)}, 1, id="only its files were read"),
+    ],
+)
+async def test_finished_work_is_read_again_when_a_decision_arrives(decisions, reads):
+    window = Window({})
+    change(window.scene, decisions={"tax": Decision("v1")})
+    screen = open_screen(finished.FinishedWorkScreen, window)
+    await screen.load_results()
+    change(window.scene, decisions=decisions)
+    screen.refresh_from_agent_snapshot()
+    await screen.load_results()
+    assert len(window.scene.commands_of_type(commands.ListFinishedWork)) == reads
 
 
 async def test_finished_work_is_drawn_harmlessly_and_each_task_has_only_its_own_turns():

@@ -107,7 +107,7 @@ def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_d
     ):
         dashboard.press(key)
         dashboard.wait_for_text(text)
-    dashboard.wait_for_text("1 to review   2 accepted")  # the last acceptance must arrive before W is opened
+    dashboard.wait_for_text("1 to review   2 accepted")
     for key, text in (("W", "1 no change, 3 open, 1 rejected"), ("Escape", "Accepted ─")):
         dashboard.press(key)
         dashboard.wait_for_text(text)

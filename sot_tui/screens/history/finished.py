@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading.entries import ANSWER, NOTE, PROMPT, TranscriptEntry
@@ -24,6 +24,8 @@ from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.fleet.values import Fleet
+
 
 _ABSENCE = "away"
 """The list key of the line about the absence."""
@@ -31,6 +33,22 @@ _FILES_CHARS = 20_000
 _WEEK_SECS = 7 * 86400
 _DETAIL_CELLS = 30
 """The cells of a line that are not its title."""
+
+
+class _Outcomes(NamedTuple):
+    """The ids of the tasks that have been merged or decided."""
+
+    merged: set[str]
+    accepted: set[str]
+    rejected: set[str]
+
+
+def _collect_outcomes(fleet: Fleet) -> _Outcomes:
+    return _Outcomes(
+        merged=set(fleet.merged_tasks),
+        accepted={task_id for task_id, decision in fleet.decisions.items() if decision.accepted_version},
+        rejected={task_id for task_id, decision in fleet.decisions.items() if decision.rejected_version},
+    )
 
 
 class FinishedWorkScreen(HistoryBrowser):
@@ -46,12 +64,12 @@ class FinishedWorkScreen(HistoryBrowser):
 
     _work: FinishedTasksThisWeek | None = None
     _groups: Sequence[week.WeekGroup] = ()
-    _merged_ids: frozenset[str] = frozenset()
-    """The merged tasks that the engine had reported when the list was last filled."""
+    _listed_outcomes: _Outcomes | None = None
+    """What the engine had reported when the list was last filled."""
 
     def refresh_from_agent_snapshot(self) -> None:
-        # The engine reports a merged task a moment after its agent has gone, by when this screen may be open.
-        if self._work is not None and self.machine_state.fleet.merged_tasks.keys() != self._merged_ids:
+        # The engine reports a merge or a decision a moment after the list shows it, by when this screen may be open.
+        if self._work is not None and _collect_outcomes(self.machine_state.fleet) != self._listed_outcomes:
             self._work = None
             self._search_after_delay(0)
 
@@ -67,7 +85,7 @@ class FinishedWorkScreen(HistoryBrowser):
         # The last absence may have begun before Monday. Look back for it by at most one more week.
         since = min(monday, max(find_absence(self.machine_state).since or monday, monday - _WEEK_SECS))
         if work is None:
-            self._merged_ids = frozenset(self.machine_state.fleet.merged_tasks)
+            self._listed_outcomes = _collect_outcomes(self.machine_state.fleet)
             work = await self.machine_state.client.run_command(ListFinishedWork(midnight, since))
             if work.error:
                 self.show_failure(work.error)
