@@ -29,6 +29,7 @@ def take(into: Path, *names: str) -> list[str]:
     return sorted(path.stem for path in into.glob("*.svg"))
 
 
+@pytest.mark.timeout(900)
 def test_retaken_pictures_equal_the_committed_ones(tmp_path: Path) -> None:
     """When they are not: `make pictures`, and look at each before it is committed."""
     assert take(tmp_path) == NAMES

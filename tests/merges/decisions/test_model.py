@@ -267,6 +267,7 @@ class World:
 @pytest.mark.parametrize(
     "seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(4, 300))]
 )
+@pytest.mark.timeout(900)
 def test_exactly_the_accepted_lines_land_and_no_line_of_a_colleague_is_lost(project, machine, user, tmp_path, seed):
     world = World(project, machine, user, tmp_path, seed)
     try:

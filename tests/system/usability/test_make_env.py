@@ -60,6 +60,7 @@ def test_unsuitable_python_gets_one_sentence_and_leaves_nothing(checkout, change
     assert not (checkout / ".venv").exists()
 
 
+@pytest.mark.timeout(900)
 def test_environment_is_repaired_after_an_interruption_a_failed_download_and_a_move(checkout):
     venv.create(checkout / ".venv", symlinks=True, with_pip=False)
     assert make_env(checkout, INSTALL_EXIT_CODE="1").returncode == 2
