@@ -147,6 +147,7 @@ class AgentListScreen(BaseScreen[None]):
         ):
             self.get_cached_child(f"{name}-banner", show.SanitizedTextWidget).display = bool(text)
             self.set_widget_text(f"{name}-banner", text)
+        self.selection.handle_unreported_cursor_move()
         self.selection.show_entries_matching_filter()
         self._refresh_terminal_pane()
 
@@ -300,6 +301,7 @@ class AgentListScreen(BaseScreen[None]):
     @on(TerminalView.Resized)
     def _handle_terminal_pane_change(self) -> None:
         if self.is_open:
+            self.selection.handle_unreported_cursor_move()
             self._refresh_terminal_pane()
             self.update_key_hint_line()
 

@@ -84,6 +84,8 @@ class AgentSelection:
         self.filter = FilterLine("fleet")
         self.identity = ""
         """The id of the selected agent. It follows the cursor once the pane has been updated."""
+        self._remembered_key: str | None = None
+        """The list's key for that agent then. The agent's id may change while the cursor stays."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
         self.picked_key: str | None = None
@@ -184,6 +186,7 @@ class AgentSelection:
         """Remember the entry under the cursor as the selected agent, and return it. None if there is no such entry."""
         line = self.lines.entry_under_cursor
         self.identity = line.identity if line else ""
+        self._remembered_key = self.selected_entry_key
         return line
 
     def stop_auto_selecting_top_entry(self) -> None:
@@ -259,6 +262,11 @@ class AgentSelection:
             if self.lines.has_postponed_reordering:
                 self.show_entries_matching_filter()
             self._on_move()
+
+    def handle_unreported_cursor_move(self) -> None:
+        """Handle a move that the list has yet to report. After a redraw, it would no longer count as the user's."""
+        if self.selected_entry_key != self._remembered_key:
+            self.handle_list_cursor_move()
 
     def select_entry(self, key: str) -> None:
         """Select the agent with this id. If the list filter hides it, clear the filter."""

@@ -42,6 +42,21 @@ async def test_answer_selects_an_open_question_above_but_a_hasty_digit_does_not_
         assert [command.row for command in opened.engine.commands_of_type(AnswerDialog)] == ["ask2"]
 
 
+@pytest.mark.parametrize("redraw", ["refresh_on_clock_tick", "_handle_terminal_pane_change"])
+async def test_move_is_the_users_even_if_a_redraw_comes_before_the_list_reports_it(monkeypatch, redraw):
+    monkeypatch.setattr("sot_tui.screens.answers.guards.is_too_soon_to_answer", lambda *_: True)
+    async with open_scene(NEEDS) as opened:
+        await press(opened, "j", "j")
+        opened.nav.selection.by_user = False
+        opened.lines.action_first()
+        getattr(opened.nav, redraw)()
+        assert opened.nav.selection.picked_key == opened.id_of("ask1-box")
+        await press(opened)
+        await opened.until(lambda: opened.nav.pane.shown_question.fully_visible)
+        await press(opened, "1")
+        await opened.until(lambda: "Answered ask1" in opened.screen_text())
+
+
 @pytest.mark.parametrize("key", ["space", "f9"])
 async def test_next_visits_questions_first_and_reaches_every_agent(key):
     async with open_scene(NEEDS) as opened:
