@@ -76,6 +76,7 @@ async def test_result_is_drawn_and_copied_harmlessly_and_resumed_only_once():
     [
         pytest.param({"tax": Decision("v1"), "cart": Decision("v1")}, 2, id="accepted"),
         pytest.param({"tax": Decision(rejected_version="v1")}, 2, id="rejected"),
+        pytest.param({"tax": Decision("v2")}, 2, id="accepted again"),
         pytest.param({}, 2, id="reopened"),
         pytest.param({"tax": Decision("v1", read_at=NOW)}, 1, id="only its files were read"),
     ],

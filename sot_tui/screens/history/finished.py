@@ -36,18 +36,18 @@ _DETAIL_CELLS = 30
 
 
 class _Outcomes(NamedTuple):
-    """The ids of the tasks that have been merged or decided."""
+    """The merges and decisions, by task id. They only tell when to read the list again."""
 
     merged: set[str]
-    accepted: set[str]
-    rejected: set[str]
+    accepted_versions: dict[str, str]
+    rejected_versions: dict[str, str]
 
 
 def _collect_outcomes(fleet: Fleet) -> _Outcomes:
     return _Outcomes(
         merged=set(fleet.merged_tasks),
-        accepted={task_id for task_id, decision in fleet.decisions.items() if decision.accepted_version},
-        rejected={task_id for task_id, decision in fleet.decisions.items() if decision.rejected_version},
+        accepted_versions={task_id: decision.accepted_version for task_id, decision in fleet.decisions.items()},
+        rejected_versions={task_id: decision.rejected_version for task_id, decision in fleet.decisions.items()},
     )
 
 

@@ -85,7 +85,7 @@ class AgentSelection:
         self.identity = ""
         """The id of the selected agent. It follows the cursor once the pane has been updated."""
         self._remembered_key: str | None = None
-        """The list's key for that agent then. The agent's id may change while the cursor stays."""
+        """The cursor's key when the pane was last updated. An agent's id can change without a cursor move."""
         self.by_user = False
         """Whether the user chose this entry, as opposed to the selection moving by itself."""
         self.picked_key: str | None = None
