@@ -54,7 +54,7 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.overview import quote_title
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW
@@ -407,7 +407,7 @@ async def show_inbox(driver: DashboardDriver) -> None:
     """Show the user's inbox with a new message open, after opening the older ones above it."""
     await driver.select_agent(USER_ADDRESS)
     await driver.pilot.press("m")
-    await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, InboxScreen), "the mail")
+    await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, MessagesScreen), "the mail")
     index = driver.find_widget("#index")
     message_pane = driver.find_widget("#letter-text")
     for text in ("reference pages describe", "twice as fast", "ten minutes"):

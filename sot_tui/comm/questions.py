@@ -31,6 +31,7 @@ MAX_TEXT_CHARS = 20_000
 ID_PATTERN = "[0-9a-f]{8}"
 
 _CHOICE = rf' [1-9]="((?:[^"\\\n]|\\.){{1,{MAX_CHOICE_CHARS}}})"'
+_QUESTION_HEAD = rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] "
 _ANSWER_HINT = "\n(To answer: "
 _QUESTION_REMINDER = "\n(You asked: "
 _SEARCH_BYTES = 1 << 22
@@ -97,15 +98,21 @@ def parse_question(line: bytes, handle: str) -> AgentToAgentQuestion | None:
     frame = frames.parse_inbox_line(line) if frames.is_message_addressed_to(line, handle) else None
     if frame is None:
         return None
-    head = re.match(rf"\[question ({ID_PATTERN})((?:{_CHOICE}){{0,{MAX_CHOICES}}})\] ", frame.msg)
+    head = re.match(_QUESTION_HEAD, frame.msg)
     if not (head and names.is_file_safe_handle(frame.sender)):
         return None
     text = frame.msg[head.end() :].rsplit(_ANSWER_HINT, 1)[0]
-    choices = tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2]))
+    choices = parse_choices(frame.msg)
     since = parse_timestamp(frame.ts) or 0.0
     if len(text) <= MAX_TEXT_CHARS:
         return AgentToAgentQuestion(head[1], frame.sender, handle, text, choices, since)
     return None
+
+
+def parse_choices(body: str) -> tuple[str, ...]:
+    """Return the choices that a message offers. Only a question has any."""
+    head = re.match(_QUESTION_HEAD, body)
+    return tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2])) if head else ()
 
 
 def split_message(body: str) -> tuple[str, str, str]:

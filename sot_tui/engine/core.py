@@ -44,7 +44,20 @@ TICK_SECS = 2.0
 LAST_SEEN_SECS = 60.0
 """How often the operator's `last_seen` is updated (as for rows, LIV-04)."""
 _POOL_THREADS = 8
-_EXECUTORS = ("registry", "look", "count", "inbox", "send", "search", "storage", "watch", "log", "sessions", "prompts")
+_EXECUTORS = (
+    "registry",
+    "look",
+    "count",
+    "inbox",
+    "send",
+    "search",
+    "threads",
+    "storage",
+    "watch",
+    "log",
+    "sessions",
+    "prompts",
+)
 
 
 class EngineOptions(NamedTuple):

@@ -85,7 +85,7 @@ def explain_agent_state(fleet: Fleet, agent: AgentView, now: float) -> tuple[Sta
         lines.append(StateExplanationLine("mail", _describe_mail(agent.mail, ended=has_session_ended(agent, now))))
     if agent.session:
         lines += [StateExplanationLine(label, text) for label, text in usage.describe_usage(agent.session.usage, now)]
-    notice_failure = _find_mail_notice_failure(fleet, agent)
+    notice_failure = find_mail_notice_failure(fleet, agent)
     if notice_failure is not None:
         lines.append(StateExplanationLine(_NOTICE_FAILURE_LABEL, _describe_mail_notice_failure(notice_failure, now)))
     lines += _explain_location(agent)
@@ -114,7 +114,7 @@ def _explain_phase_and_need(fleet: Fleet, agent: AgentView, now: float) -> list[
     return lines
 
 
-def _find_mail_notice_failure(fleet: Fleet, agent: AgentView) -> MailNoticeFailure | None:
+def find_mail_notice_failure(fleet: Fleet, agent: AgentView) -> MailNoticeFailure | None:
     """Return why a notice of new mail could not be typed to the agent, unless it is notified in another way."""
     failure = fleet.mail_notice_failures.get(agent.address)
     if failure is None:

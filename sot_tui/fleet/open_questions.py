@@ -10,23 +10,25 @@ from sot_tui.agents.channels.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
+from sot_tui.fleet import opened_mail
 from sot_tui.fleet.values import MAIL, InboxSummary, MailCountStatus, PendingAgentRequest
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Sequence
+    from collections.abc import Collection, Container, Iterable, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.unopened_mail import UnopenedMessage
 
 
-def with_unanswered_mail_questions(
+def complete_user_summary(
     home: CommHome,
     operator: str,
     mail: InboxSummary,
     unopened_messages: Sequence[UnopenedMessage],
     listed: Container[str],
+    opened: Collection[opened_mail.OpenedMark] = (),
 ) -> InboxSummary:
-    """Return the inbox summary `mail`, extended with the unanswered questions that agents mailed to the user.
+    """Add to the user's summary `mail` their unanswered questions, and how many unread messages are not news.
 
     `listed` has the addresses in the agent list. A question from a sender outside that list also counts as a new
     message.
@@ -38,10 +40,20 @@ def with_unanswered_mail_questions(
         return mail._replace(count_status=MailCountStatus.FAULT, error=mail.error or error.message)
     unopened = {item.line for item in unopened_messages}
     new = (item for item in asked if item.line in unopened or (not item.read and item.line <= mail.total))
+    ahead = opened_mail.find_read_ahead(home, operator, opened)
+    if ahead.lines:
+        mail = mail._replace(oldest=ahead.oldest_left)
     return mail._replace(
         questions=tuple(convert_mailed_question_to_request(item) for item in asked if item.id not in answered),
-        not_news=sum(item.id in answered or item.asker in listed for item in new),
+        not_news=len(ahead.lines | list_lines_shown_as_needs(new, answered, listed)),
     )
+
+
+def list_lines_shown_as_needs(
+    asked: Iterable[questions.AgentToAgentQuestion], answered: Container[str], listed: Container[str]
+) -> set[int]:
+    """Return the lines of the questions that the agent list shows, or that are answered."""
+    return {question.line for question in asked if question.id in answered or question.asker in listed}
 
 
 def convert_mailed_question_to_request(question: questions.AgentToAgentQuestion) -> PendingAgentRequest:

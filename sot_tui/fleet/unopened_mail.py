@@ -65,12 +65,16 @@ def write_unopened_messages(home: CommHome, own_state: str, by_handle: Mapping[s
 
 def record_messages_as_unopened(home: CommHome, own_state: str, handle: str, batch: UnreadMessageBatch) -> None:
     """Record the messages that `poll` has just listed for the user as unopened. Raises UnreadableError."""
+    from sot_tui.fleet import opened_mail  # noqa: PLC0415  (not needed for the first frame)
+
+    opened = opened_mail.read_marks(home, own_state)
     unopened = read_unopened_messages(home, own_state)
     fresh = set()
     for number, line in enumerate(batch.lines, batch.start + 1):
         frame = frames.parse_inbox_line(line) if frames.is_message_addressed_to(line, handle) else None
-        if frame:
-            fresh.add(UnopenedMessage(number, cursor.compute_line_checksum(line), frame.ts))
+        checksum = cursor.compute_line_checksum(line)
+        if frame and opened_mail.OpenedMark(handle, number, checksum) not in opened:
+            fresh.add(UnopenedMessage(number, checksum, frame.ts))
     if fresh:
         write_unopened_messages(home, own_state, {**unopened, handle: sorted(fresh.union(unopened.get(handle, ())))})
 

@@ -196,6 +196,8 @@ class RowSnapshot(NamedTuple):
     """As in `Row`."""
     shell_command: str = ""
     """What a shell runs, also in its background, such as `npm run dev`. It may hold secrets, so it is never pushed."""
+    created_at: float | None = None
+    """When the terminal was made; None from an older engine."""
 
     @property
     def run_stamp(self) -> float:
@@ -341,7 +343,7 @@ class InboxSummary(NamedTuple):
     questions: tuple[PendingAgentRequest, ...] = ()
     """The open questions to the user, oldest first; empty for other handles."""
     not_news: int = 0
-    """How many of the unread and waiting messages are questions that are answered, or shown as needs."""
+    """How many of the unread and waiting messages were opened, or are questions that are answered or shown as needs."""
     asked: tuple[PeerQuestion, ...] = ()
     """The open questions to an agent, oldest first; empty for the user."""
     newest_at: float = 0.0

@@ -144,12 +144,12 @@ def key_label_for(name: str, context: KeyContext = KeyContext.AGENTS) -> str:
     return format_key(keys[0]) if keys else f'{key_label_for("command_palette", KeyContext.EVERYWHERE)} "{name}"'
 
 
-def format_answer_key(default_key: str) -> str:
+def format_answer_key(default_key: str, context: KeyContext = KeyContext.AGENTS) -> str:
     """Return the display name of the key that gives an answer, after any rebinding by the user.
 
     `default_key` is the answer's digit, or `enter` for submitting.
     """
     if not default_key.isdecimal():
         return key_label_for("open")
-    keys = _keymap.get_keys(find_action(KeyContext.AGENTS, "answer"))
+    keys = _keymap.get_keys(find_action(context, "answer"))
     return format_key(keys[int(default_key)]) if int(default_key) < len(keys) else default_key

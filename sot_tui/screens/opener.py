@@ -41,8 +41,8 @@ async def import_screens_and_engine() -> None:
         pass
 
 
-def open_shared_screen(app: App[None], machine: MachineState, name: SharedScreen, owner: str) -> AwaitMount:
-    """Open a screen that a base class has named. `owner` is the address whose threads or sent messages it shows."""
+def open_shared_screen(app: App[None], machine: MachineState, name: SharedScreen) -> AwaitMount:
+    """Open a screen that a base class has named."""
     if name == "lock_recovery":
         from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 
@@ -51,15 +51,7 @@ def open_shared_screen(app: App[None], machine: MachineState, name: SharedScreen
         from sot_tui.screens.mail.unsent import DraftsScreen
 
         return app.push_screen(DraftsScreen(machine))
-    if name in {"new_message", "broadcast"}:
-        from sot_tui.screens.mail.compose import compose_broadcast, compose_new_message
+    from sot_tui.screens.mail.compose import compose_broadcast, compose_new_message
 
-        compose = compose_broadcast if name == "broadcast" else compose_new_message
-        return app.push_screen(compose(machine))
-    from sot_tui.screens.mail.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
-
-    if name == "mail_search":
-        return app.push_screen(MailSearchScreen(machine))
-    if name == "threads":
-        return app.push_screen(ThreadListScreen(machine, owner))
-    return app.push_screen(SentMessagesScreen(machine, owner))
+    compose = compose_broadcast if name == "broadcast" else compose_new_message
+    return app.push_screen(compose(machine))

@@ -97,17 +97,6 @@ def sanitize_for_editing(text: str) -> str:
     return "\t".join(sanitize_lines(part, len(part) + 1) for part in text.split("\t"))
 
 
-def extract_first_unquoted_line(text: str) -> str:
-    """Return a message's preview: its first line that is neither a quote nor a quote's attribution."""
-    lines = [line for line in text.split("\n") if line.strip()]
-    unquoted = [
-        line
-        for line, below in zip(lines, [*lines[1:], ""], strict=False)
-        if not line.startswith(">") and not (line.endswith(":") and below.startswith(">"))
-    ]
-    return (unquoted or lines or [""])[0]
-
-
 def _replace_uncertain_width_characters(text: str) -> str:
     """Replace or drop characters whose width differs between terminals.
 

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.machines.status import MachineOutage
 
-SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast", "mail_search", "threads", "sent"]
+SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast"]
 """The screens that are opened by name, through `MachineState.open`. Their own base classes open them, and could not
 import them without a cycle."""
 
@@ -70,7 +70,7 @@ class DashboardState:
     last_outcome_at: float = 0.0
     on_outcome: Callable[[], None] | None = None
     """Called when there is a new status message."""
-    on_open: Callable[[MachineState, SharedScreen, str], AwaitMount] = field(init=False)
+    on_open: Callable[[MachineState, SharedScreen], AwaitMount] = field(init=False)
     drafts: DraftStore = field(init=False)
     machines: dict[str, MachineState] = field(init=False)
     """The state of each machine by its name. The dashboard's own is first, and its name is empty."""
@@ -256,9 +256,9 @@ class MachineState:
         """Set while there is no connection to this machine."""
         self._overview_cache = OverviewCache(name)
 
-    def open(self, screen: SharedScreen, owner: str = "") -> AwaitMount:
-        """Open a screen for this machine. `owner` is the address whose threads or sent messages it shows."""
-        return self.dashboard.on_open(self, screen, owner)
+    def open(self, screen: SharedScreen) -> AwaitMount:
+        """Open a screen for this machine."""
+        return self.dashboard.on_open(self, screen)
 
     def resolve_key(self, key: str) -> tuple[MachineState | None, str]:
         """Split an agent list key into its machine's `MachineState` and the key without the machine prefix.

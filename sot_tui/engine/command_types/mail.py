@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Self
 
+from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.json_values import json_keys
+from sot_tui.comm import threads
 from sot_tui.engine.command_types.command import (
     READS,
     WRITES,
@@ -91,6 +93,28 @@ class InboxMessage:
         """Return whether `text` is the whole message."""
         return self.chars <= len(self.text)
 
+    @property
+    def key(self) -> str:
+        """Identifies the message, whatever its flags say and however much of its text is loaded."""
+        return f"{self.inbox}/{self.line}/{self.mark}"
+
+    @property
+    def sent_at(self) -> float:
+        """0 if the timestamp is not valid."""
+        return parse_timestamp(self.at) or 0.0
+
+    @property
+    def thread(self) -> threads.ThreadId:
+        return threads.identify_thread(self.sender, self.inbox, is_broadcast=self.kind is MessageKind.BROADCAST)
+
+    @property
+    def preview(self) -> str:
+        """The first line of the sender's own words."""
+        from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
+
+        _, _, words = questions.split_message(self.text)
+        return threads.extract_first_unquoted_line(words)
+
 
 HEAD_CHARS = 4000
 """How many characters of each message an inbox page includes; most messages are shorter."""
@@ -170,6 +194,76 @@ class MarkMessageOpened(Command[CommandOutcome], name="mark_opened", access=WRIT
         The dashboard sends it automatically, so the user should not see an error.
         """
         return CommandOutcome(succeeded=True)
+
+
+MAX_THREADS = 2000
+"""The most threads that a screen lists for one machine."""
+
+
+@frozen
+class ThreadSummary:
+    thread: threads.ThreadId
+    latest: InboxMessage
+    """Its text may be no more than its preview."""
+    unread: int = 0
+    """The thread's share of `InboxSummary.unseen_count` for the user."""
+    has_unshown: bool = False
+    """Whether it has anything that the user was not shown, even if that does not count, such as a broadcast."""
+
+
+@frozen
+class ThreadList(ResultWithErrorField):
+    """The threads with unread messages for the user, and then the others, each newest first."""
+
+    threads: tuple[ThreadSummary, ...] = ()
+    left_out: int = 0
+    notes: tuple[str, ...] = ()
+    """Inboxes that could not be read."""
+    error: str = ""
+
+
+@frozen
+class ListThreads(Command[ThreadList], name="list_threads", access=READS):
+    party: str = ""
+    """If set, only the threads in which this address has sent or received something."""
+    limit: int = MAX_THREADS
+
+
+class ThreadStart(Enum):
+    FIRST = "first"
+    LAST = "last"
+    NEW = "new"
+    """The first message that the user has not been shown, or else the last."""
+
+
+@frozen
+class ThreadPage(ResultWithErrorField):
+    """A part of a thread, oldest first. `opened` is false only for a message to the user that is new to them."""
+
+    messages: tuple[InboxMessage, ...] = ()
+    earlier: int = 0
+    later: int = 0
+    """How many messages the thread has before and after these."""
+    notes: tuple[str, ...] = ()
+    """Inboxes that could not be read."""
+    error: str = ""
+
+
+@frozen
+class ReadThread(Command[ThreadPage], name="read_thread", access=READS):
+    """Return the message `around`, or else the one at `start`, with up to `reach` messages on each side."""
+
+    thread: threads.ThreadId
+    around: InboxMessage | None = None
+    start: ThreadStart = ThreadStart.NEW
+    reach: int = 40
+
+
+@frozen
+class MarkMessagesShown(Command[CommandOutcome], name="mark_shown", access=WRITES):
+    """Record that the user has seen these messages of theirs, and move their cursor as far as all lines were shown."""
+
+    messages: tuple[InboxMessage, ...]
 
 
 @frozen
@@ -327,7 +421,7 @@ class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITE
 
 @frozen
 class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES):
-    """Mark a batch of messages that `ReadInbox` returned as read. Send this once all of them are on screen.
+    """Mark a batch of messages that `ReadInbox` returned as read. Dashboards up to 0.6 send this.
 
     The inbox's cursor moves to the end of that batch, so messages that arrived later stay unread.
     """

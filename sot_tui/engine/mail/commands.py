@@ -13,6 +13,7 @@ from sot_tui.engine.command_types import mail
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail import search
 from sot_tui.engine.mail.mail_service import create_mail_service
+from sot_tui.engine.mail.threads import create_thread_reader
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
@@ -73,6 +74,25 @@ async def _read_message(context: CommandContext, command: mail.ReadMessage) -> m
     return await context.core.run_in_thread(
         "inbox", context.get(create_mail_service).read_message_body, command.message
     )
+
+
+@command_handler(mail.ListThreads, rescan=False)
+async def _list_threads(context: CommandContext, command: mail.ListThreads) -> mail.ThreadList:
+    reader = context.get(create_thread_reader)
+    return await context.core.run_in_thread("threads", reader.list_threads, context.core.fleet, command)
+
+
+@command_handler(mail.ReadThread, rescan=False)
+async def _read_thread(context: CommandContext, command: mail.ReadThread) -> mail.ThreadPage:
+    reader = context.get(create_thread_reader)
+    return await context.core.run_in_thread("threads", reader.read_thread, context.core.fleet, command)
+
+
+@command_handler(mail.MarkMessagesShown, log=EventTopic.MAIL)
+async def _mark_messages_shown(context: CommandContext, command: mail.MarkMessagesShown) -> CommandOutcome:
+    await context.core.wait_for_user_registration()
+    service = context.get(create_mail_service)
+    return await context.core.run_in_thread("inbox", service.mark_shown, context.core.fleet.operator, command.messages)
 
 
 @command_handler(mail.SearchMail, rescan=False)

@@ -82,6 +82,7 @@ class MailService:
         everyone = set(handles)
         previous_unopened = self._unopened
         self._unopened = self._store.get_all_unopened_messages()
+        opened = self._store.list_opened_marks(user_handle)
         wanted = everyone.difference(self._fingerprints).union(due, previous_unopened, self._unopened, [user_handle])
         wanted |= self._asked  # an answer changes only the asker's inbox
         for handle in filter(names.is_file_safe_handle, sorted(wanted & everyone)):
@@ -89,7 +90,7 @@ class MailService:
             unopened = self._unopened.get(handle, ())
             fingerprint = (*inbox.read_inbox_and_cursor_fingerprint(self._home, handle), unopened)
             if handle == user_handle:
-                fingerprint += (open_questions.read_reply_log_size(self._home, user_handle), everyone)
+                fingerprint += (open_questions.read_reply_log_size(self._home, user_handle), everyone, opened)
             elif handle in self._asked:
                 fingerprint += (open_questions.read_reply_log_size(self._home, handle),)
             if self._fingerprints.get(handle) == fingerprint:
@@ -98,8 +99,8 @@ class MailService:
                 scan.count_unread_mail(self._home, handle, locked=not self.read_only), unopened
             )
             if handle == user_handle:
-                counts[handle] = open_questions.with_unanswered_mail_questions(
-                    self._home, user_handle, counts[handle], unopened, handles
+                counts[handle] = open_questions.complete_user_summary(
+                    self._home, user_handle, counts[handle], unopened, handles, opened
                 )
             else:
                 counts[handle] = peer_mail.read_peer_mail(self._home, handle, counts[handle])
@@ -256,6 +257,33 @@ class MailService:
             )
             return CommandOutcome(succeeded=False, message=moved.message)
         return CommandOutcome(not error, error)
+
+    def mark_shown(self, handle: str, messages: Sequence[InboxMessage]) -> CommandOutcome:
+        """Record the user's messages as opened, and move their cursor up to the first line that is not."""
+        refusal = self._check_user_owns_inbox(handle)
+        if refusal:
+            return CommandOutcome.failure(refusal)
+        errors = [self._store.mark_message_opened(message) for message in messages if message.inbox == handle]
+        errors.append(self._move_cursor_past_opened_lines(handle))
+        error = next(filter(None, errors), "")
+        return CommandOutcome(not error, error)
+
+    def _move_cursor_past_opened_lines(self, handle: str) -> str:
+        """Return an error or a warning for the user, or ""."""
+        batch = inbox.read_unread_batch(self._home, handle)
+        if isinstance(batch, inbox.InboxBusy):
+            return ""  # the marks keep the count right, and the cursor catches up with the next message
+        if isinstance(batch, inbox.InboxReadFailed):
+            return f"your inbox could not be read: {batch.why}"
+        shown = []
+        for number, line in enumerate(batch.lines, batch.start + 1):
+            if not self._store.is_message_opened(handle, number, cursor.compute_line_checksum(line)):
+                break
+            shown.append(line)
+        moved = inbox.save_read_position(self._home, handle, batch._replace(lines=shown))
+        if isinstance(moved, inbox.ReadPositionNotSaved):
+            return moved.message
+        return batch.warning or batch.note
 
     def read_message_body(self, message: InboxMessage) -> MessageBody:
         """Return a message's text, truncated to the length that a screen shows."""

@@ -34,7 +34,7 @@ def search_next_mail_chunk(home: CommHome, store: UserMailStore, command: Search
     position = command.position
     if position is None:
         try:
-            position = MailSearchPosition(tuple(list_inboxes(home, command.owner)))
+            position = MailSearchPosition(tuple(_order_inboxes(home, command.owner)))
         except OSError as error:
             return MailSearchResult(notes=(f"the folder of the inboxes could not be read: {error.strerror}",))
     hits: list[InboxMessage] = []
@@ -71,17 +71,16 @@ def search_next_mail_chunk(home: CommHome, store: UserMailStore, command: Search
     return MailSearchResult(tuple(hits), position if position.left else None, tuple(notes))
 
 
-def list_inboxes(home: CommHome, first: str) -> list[str]:
+def list_inboxes(home: CommHome) -> list[str]:
+    """Return the addresses that have an inbox."""
+    file_names = home.disk.listdir(home.inbox_folder)
+    handles = (name.removesuffix(_INBOX_SUFFIX) for name in file_names if name.endswith(_INBOX_SUFFIX))
+    return list(filter(names.is_file_safe_handle, handles))
+
+
+def _order_inboxes(home: CommHome, first: str) -> list[str]:
     """Return the addresses that have an inbox, most recently changed first, but with `first` at the front."""
-    handles = [
-        name.removesuffix(_INBOX_SUFFIX)
-        for name in home.disk.listdir(home.inbox_folder)
-        if name.endswith(_INBOX_SUFFIX)
-    ]
-    return sorted(
-        filter(names.is_file_safe_handle, handles),
-        key=lambda handle: (handle != first, -_inbox_mtime(home, handle), handle),
-    )
+    return sorted(list_inboxes(home), key=lambda handle: (handle != first, -_inbox_mtime(home, handle), handle))
 
 
 def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], bool]:

@@ -10,7 +10,6 @@ opened. If that record is lost, the message only looks new again.
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 import threading
@@ -23,7 +22,8 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.client import EditorTempFile, InboxMessage, MessageBody, MessageKind, SavedDraft, SavedDraftList
-from sot_tui.fleet import former_names, unopened_mail
+from sot_tui.fleet import former_names, opened_mail, unopened_mail
+from sot_tui.fleet.opened_mail import OpenedMark
 from sot_tui.fleet.unopened_mail import UnopenedMessage
 
 if TYPE_CHECKING:
@@ -59,10 +59,13 @@ class UserMailStore:
         self._home = home
         self._disk = home.disk
         self._base = own_state
-        self.folder = f"{own_state}/{_hash_mail_folder_path(home)}"
+        self.folder = opened_mail.user_mail_folder(home, own_state)
         self._lock = threading.Lock()
-        self._marks: dict[tuple[str, int, str], None] | None = None
+        self._marks: dict[OpenedMark, None] | None = None
         """The marks, oldest first, as an ordered set; None until their file has been read."""
+        self._marks_signature: tuple[int, ...] = ()
+        self._marks_by_inbox: dict[str, frozenset[OpenedMark]] = {}
+        """The results of `list_opened_marks`, which is called at every tick."""
         self._unopened: dict[str, dict[tuple[int, str], UnopenedMessage]] | None = None
         self._unopened_signature: tuple[int, ...] = ()
         self._swept = False
@@ -89,10 +92,10 @@ class UserMailStore:
                     # The copy must be on disk before the original is deleted.
                     self._disk.flush_folder(f"{self.folder}/drafts")
                     self._disk.unlink(f"{folder}/drafts/{name}")
-            marks = self._read_file_or_empty(f"{folder}/opened")
+            marks = opened_mail.read_marks_file(self._home, folder)
             if marks:
                 with self._lock:
-                    self._append_to_file(f"{self.folder}/opened", f"\n{marks.decode('utf-8', 'replace')}\n")
+                    self._append_to_file(f"{self.folder}/opened", f"\n{marks}\n")
                     self._marks = None
                 self._disk.unlink(f"{folder}/opened")
 
@@ -102,19 +105,33 @@ class UserMailStore:
         with self._lock:
             return (inbox, line, mark) in self._load_opened_message_keys()
 
+    def list_opened_marks(self, inbox: str) -> frozenset[OpenedMark]:
+        """Return the marks of one inbox, with those that another process has stored meanwhile."""
+        with self._lock:
+            signature = self._read_file_inode_size_and_mtime(f"{self.folder}/opened")
+            if signature != self._marks_signature:
+                self._marks = None
+                self._marks_by_inbox.clear()
+                self._marks_signature = signature
+            if inbox not in self._marks_by_inbox:
+                marks = self._load_opened_message_keys()
+                self._marks_by_inbox[inbox] = frozenset(mark for mark in marks if mark.inbox == inbox)
+            return self._marks_by_inbox[inbox]
+
     def mark_message_opened(self, message: InboxMessage) -> str:
         """Mark a message as opened; return the error, if any. The mark is kept in memory even if saving fails."""
-        key = (message.inbox, message.line, message.mark)
+        key = OpenedMark(message.inbox, message.line, message.mark)
         with self._lock:
             marks = self._load_opened_message_keys()
             if key in marks:
                 return ""
             marks[key] = None
+            self._marks_by_inbox.clear()
             opened = UnopenedMessage(message.line, message.mark, message.at)
             self._update_unopened_messages(message.inbox, added=(), removed=(opened,))
             try:
                 self._make_folder(self.folder)
-                self._append_to_file(f"{self.folder}/opened", _format_opened_message_key(key))
+                self._append_to_file(f"{self.folder}/opened", key.format())
                 # Twice the limit, so that the file is rewritten only rarely.
                 if len(marks) > 2 * MARKS_LIMIT:
                     self._write_opened_message_keys(marks)
@@ -197,22 +214,21 @@ class UserMailStore:
             return ()
         return (file_stat.st_ino, file_stat.st_size, file_stat.st_mtime_ns)
 
-    def _load_opened_message_keys(self) -> dict[tuple[str, int, str], None]:
+    def _load_opened_message_keys(self) -> dict[OpenedMark, None]:
         if self._marks is None:
-            data = self._read_file_or_empty(f"{self.folder}/opened")
-            lines = data.decode("utf-8", "replace").split("\n")
-            keys = list(filter(None, map(_parse_opened_message_key, lines)))
+            text = opened_mail.read_marks_file(self._home, self.folder)
+            keys = list(opened_mail.parse_marks(text))
             self._marks = dict.fromkeys(keys)
-            needs_rewrite = len(keys) > MARKS_LIMIT or (data and not data.endswith(b"\n"))
+            needs_rewrite = len(keys) > MARKS_LIMIT or (text and not text.endswith("\n"))
             if needs_rewrite and not self.read_only:
                 with suppress(OSError):  # too many marks, or an incomplete last line: retried at the next start
                     self._write_opened_message_keys(self._marks)
         return self._marks
 
-    def _write_opened_message_keys(self, marks: dict[tuple[str, int, str], None]) -> None:
+    def _write_opened_message_keys(self, marks: dict[OpenedMark, None]) -> None:
         for old in list(marks)[: max(0, len(marks) - MARKS_LIMIT)]:
             del marks[old]
-        self._replace_file(f"{self.folder}/opened", "".join(_format_opened_message_key(key) for key in marks).encode())
+        self._replace_file(f"{self.folder}/opened", "".join(key.format() for key in marks).encode())
 
     # -- drafts --------------------------------------------------------------------------------------------------------
 
@@ -274,7 +290,7 @@ class UserMailStore:
         self._replace_file(path, json.dumps(json_file.add_format_version(encode_value(draft))).encode("ascii"))
 
     def _draft_path(self, slot: str) -> str:
-        return f"{self.folder}/drafts/{_short_hash(slot)}.json"
+        return f"{self.folder}/drafts/{opened_mail.name_state_file(slot)}.json"
 
     # -- editor files --------------------------------------------------------------------------------------------------
 
@@ -347,13 +363,6 @@ class UserMailStore:
                 f"{self.folder}/{former_names.HOME_FILE}", f"{self._home.path}\n".encode(errors="surrogateescape")
             )
 
-    def _read_file_or_empty(self, path: str) -> bytes:
-        """Return the contents of a state file, or b"" if it is missing or unreadable."""
-        try:
-            return self._read_first_bytes(path, _FILE_BYTES)
-        except OSError:
-            return b""
-
     def _read_first_bytes(self, path: str, count: int) -> bytes:
         with self._disk.opened(path, os.O_RDONLY) as descriptor:
             return self._disk.read_at(descriptor, count, 0)
@@ -365,33 +374,6 @@ class UserMailStore:
     def _replace_file(self, path: str, data: bytes) -> None:
         temp_path = f"{path}.{self._home.procs.pid()}.{self._home.procs.next_temp_file_number()}"
         self._disk.replace(temp_path, path, data)
-
-
-def _hash_mail_folder_path(home: CommHome) -> str:
-    """Return the name of the folder that stores the user's drafts and opened messages for a mail folder.
-
-    The name is a hash of the mail folder's real path, so every symlink to it gives the same name.
-    """
-    return _short_hash(home.disk.real_path(home.path))
-
-
-def _short_hash(text: str) -> str:
-    return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:16]
-
-
-def _format_opened_message_key(key: tuple[str, int, str]) -> str:
-    inbox, line, mark = key
-    return f"{inbox} {line} {mark}\n"
-
-
-def _parse_opened_message_key(line: str) -> tuple[str, int, str] | None:
-    """Return the inbox, line number and hash in a line of the `opened` file; None if the line is damaged."""
-    inbox, _, rest = line.partition(" ")
-    number, _, mark = rest.partition(" ")
-    is_number = number.isdecimal() and len(number) < 19  # no real line number is longer, and `int` refuses huge ones
-    if not (inbox and mark and is_number):
-        return None
-    return inbox, int(number), mark
 
 
 def _parse_draft(fields: dict[str, Any]) -> SavedDraft:

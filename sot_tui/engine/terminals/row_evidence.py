@@ -149,6 +149,7 @@ class TerminalStateTracker:
                 stop_reason=self.turns.get_stop_reason(row.id),
                 last_session=row.last_session,
                 started_at=row.started_at or None,
+                created_at=row.created,
                 task_first_line=row.task,
                 title=row.title,
                 is_unchecked=row.phase is TerminalPhase.STOPPED and not self._rows.has_finished_startup_checks,

@@ -135,7 +135,7 @@ def _with_pull_requests_and_held_mail(home: CommHome, environ: Mapping[str, str]
 
 def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, InboxSummary]:
     """Summarize each registered inbox. The user's also lists the questions that they have not answered."""
-    from sot_tui.fleet import open_questions  # noqa: PLC0415  (not needed for the first frame)
+    from sot_tui.fleet import open_questions, opened_mail  # noqa: PLC0415  (not needed for the first frame)
     from sot_tui.fleet.status import peer_mail  # noqa: PLC0415  (as above)
 
     unopened = unopened_mail.read_unopened_messages(home, paths.tui_state_folder(environ))
@@ -147,8 +147,9 @@ def _read_mail_of_all_addresses(home: CommHome, environ: Mapping[str, str], flee
             summary = peer_mail.read_peer_mail(home, handle, summary)
         summaries[handle] = summary
     if user in summaries:
-        summaries[user] = open_questions.with_unanswered_mail_questions(
-            home, user, summaries[user], unopened.get(user, ()), summaries
+        opened = opened_mail.read_marks(home, paths.tui_state_folder(environ)) if summaries[user].unread else ()
+        summaries[user] = open_questions.complete_user_summary(
+            home, user, summaries[user], unopened.get(user, ()), summaries, opened
         )
     return summaries
 
@@ -190,7 +191,7 @@ def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
 
     if fleet.operator not in fleet.registry_entries:
         return fleet
-    summary = open_questions.with_unanswered_mail_questions(
+    summary = open_questions.complete_user_summary(
         home, fleet.operator, InboxSummary(), unopened_messages=(), listed=()
     )
     return fleet._replace(mail={fleet.operator: summary})

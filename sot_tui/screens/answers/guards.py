@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
 PAUSE_SECS = 0.7
 """After a pause in typing this long, the user has noticed that the keys now go somewhere else."""
+JUST_APPEARED = "This question has only just appeared. Read it, then answer again"
 NOTHING_TICKED = "Nothing is ticked yet. Press a number to tick an option"
 
 

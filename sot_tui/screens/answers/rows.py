@@ -14,7 +14,7 @@ from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
-from sot_tui.screens.actions import format_answer_key
+from sot_tui.screens.actions import KeyContext, format_answer_key
 from sot_tui.screens.answers.edits import shorten_edit
 from sot_tui.screens.answers.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
@@ -211,10 +211,15 @@ def build_answer_key_hints(
         groups = [(question.digit_answer_keys, "answer")]
     if can_submit:
         groups.append(((SUBMIT_KEY,), "submit"))
+    return format_answer_hints([*groups, ((NO_KEY,), "no")], KeyContext.AGENTS)
+
+
+def format_answer_hints(groups: list[tuple[tuple[str, ...], str]], context: KeyContext) -> list[tuple[Content, str]]:
     hints: list[tuple[Content, str]] = []
-    for keys, text in [*groups, ((NO_KEY,), "no")]:
+    for keys, text in groups:
         hints += [
-            (Content.styled(f"{format_answer_key(key)} ", _KEY_STYLE), f"screen.act('answer', '{key}')") for key in keys
+            (Content.styled(f"{format_answer_key(key, context)} ", _KEY_STYLE), f"screen.act('answer', '{key}')")
+            for key in keys
         ]
         hints.append((Content.styled(f"{text}  ", "$state-blocked"), ""))
     return hints

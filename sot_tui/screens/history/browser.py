@@ -24,9 +24,9 @@ from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.history import resuming
-from sot_tui.screens.mail.message_list import SplitView
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
+from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 
 if TYPE_CHECKING:

@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.terminals.pane import AgentPane
 
-_JUST_APPEARED = "This question has only just appeared. Read it, then answer again"
-
 
 class QuestionAnswerer:
     """Decides whether a key or click may answer the question in the pane, and sends the answer."""
@@ -130,7 +128,7 @@ class QuestionAnswerer:
             return reason
         if line.identity in self._in_flight:
             return "Your answer is on its way"
-        return _JUST_APPEARED if self._pane.view.is_opening else ""
+        return guards.JUST_APPEARED if self._pane.view.is_opening else ""
 
     def _is_too_soon_to_answer(self) -> bool:
         """Return whether the last key or click may have been meant for something that was on the screen before."""
@@ -167,7 +165,7 @@ class QuestionAnswerer:
         if question and not answer and (acts_now or (question.answers and self._are_answers_visible)):
             machine_state.show_error(guards.explain_invalid_answer(question, key))
         elif acts_now and self._is_too_soon_to_answer():
-            machine_state.show_error(_JUST_APPEARED)
+            machine_state.show_error(guards.JUST_APPEARED)
         elif acts_now and question and answer and answer.effect == TICK:
             machine_state.dashboard.ticks.toggle(question, key)
             self._screen.refresh_on_clock_tick()

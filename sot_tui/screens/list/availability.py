@@ -54,10 +54,9 @@ ON_SELECTED_MACHINE = frozenset(
 _READING = frozenset({"scroll_back", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
 _FOR_MARKED = frozenset({"reply", "merge", "end"})
-_NEED_ADDRESS = frozenset({"messages", "copy"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
 _NEED_AGENT |= {"interrupt", "review", "feedback"}
-_NEED_LINE = _NEED_AGENT | _NEED_ADDRESS | {"open", "snooze", "answer", "allow_all", "details"}
+_NEED_LINE = _NEED_AGENT | {"copy", "open", "snooze", "answer", "allow_all", "details"}
 _NEED_CONNECTION = (_NEED_LINE - {"mark", "rename", "pin", "details", "copy"}) | ON_SELECTED_MACHINE
 _MOST_USEFUL = {
     State.BLOCKED: "allow_all open next_waiting reply snooze",
@@ -169,11 +168,7 @@ class ActionAvailability:
         return self._why_unavailable_for_selected_agent(name, line)
 
     def _why_unavailable_for_selected_agent(self, name: str, line: AgentListEntry | None) -> str:
-        fleet = self._selection.selected_agent_machine_state.fleet
-        if name == "messages" and self._selection.find_machine_with_unread_mail():
-            return ""
-        opens_own_inbox = name == "messages" and line is None and bool(fleet.operator)
-        if name not in _NEED_LINE or opens_own_inbox or (name == "reply" and self._answerer.free_text_key_hint_label):
+        if name not in _NEED_LINE or (name == "reply" and self._answerer.free_text_key_hint_label):
             return ""
         if line is None or (line.state is State.YOU and name in _NEED_AGENT):
             return "Select an agent first"
@@ -250,7 +245,7 @@ class ActionAvailability:
             return "" if len(list_identical_requests(fleet, agent)) > 1 else "No other task asks for the same command"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
-        if (name in _NEED_ADDRESS and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
+        if (name == "copy" and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
             return f"{line.caption} cannot get messages until it runs sot-tui join"
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.caption} has no finished work to mark as seen"

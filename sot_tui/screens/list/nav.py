@@ -268,7 +268,7 @@ class AgentListScreen(BaseScreen[None]):
         """Handle a click on a count: show the inbox, the machines, the drafts or one section of the agent list."""
         self.go_to("")
         if what == "messages":
-            self.opening.open_own_inbox()
+            self.opening.action_messages()
         elif what == "machines":
             self.agents.action_machines()
         elif what == "unsent":

@@ -19,10 +19,11 @@ if TYPE_CHECKING:
 
 
 def open_inbox_of_line(screen: BaseScreen[None], line: AgentListEntry, seen: SeenWorkTracker) -> None:
-    from sot_tui.screens.mail.mail import InboxScreen
+    from sot_tui.screens.mail.screen import MessagesScreen
 
     seen.mark_seen(line, explicit=False)
-    screen.app.push_screen(InboxScreen(screen.machine_state.dashboard.get_machine(line), line.agent.address))
+    machine = screen.dashboard.get_machine(line)
+    screen.app.push_screen(MessagesScreen(machine, line.agent.address, only_agent=True))
 
 
 class OpeningActions(ActionGroup):
@@ -48,21 +49,11 @@ class OpeningActions(ActionGroup):
         return self._selection.selected_agent_machine_state
 
     def action_messages(self) -> None:
-        """Open the user's unread mail, from where the key leads on to the selected agent's. Without any, open that."""
+        """Open the user's unread mail, or else the selected agent's last exchange."""
+        from sot_tui.screens.mail.screen import MessagesScreen
+
         line = self._selection.selected_entry
-        machine = self._machine
-        if line is None or line.agent.is_user or not line.agent.is_registered:
-            self.open_own_inbox()
-        elif self._selection.find_machine_with_unread_mail():
-            self.open_own_inbox(then=(machine, line.agent.address))
-        else:
-            open_inbox_of_line(self._screen, line, self._seen)
-
-    def open_own_inbox(self, then: tuple[MachineState, str] | None = None) -> None:
-        from sot_tui.screens.mail.mail import InboxScreen
-
-        machine = self._selection.find_machine_with_unread_mail() or self._machine
-        self._open(InboxScreen(machine, machine.fleet.operator, then=then))
+        self._open(MessagesScreen(self._machine, line.agent.address if line else ""))
 
     def action_changes(self) -> None:
         """Open the selected agent's work. From the user's own line, which has none, open the first task that waits."""

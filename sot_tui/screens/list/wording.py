@@ -305,7 +305,7 @@ def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: in
         )
         when = f"  {'' if message.read else 'not read yet · '}{show.format_age(parse_timestamp(message.at), now)}"
         text = show.fit_to_width(
-            f" {show.sanitize(show.extract_first_unquoted_line(message.text))}",
+            f" {show.sanitize(message.preview)}",
             width - 1 - show.cell_width(sender + when),
         )
         lines.append(Content.assemble((sender, "$second"), text, (when, "$faint")))

@@ -16,12 +16,13 @@ from textual.widgets import Button, Input, TextArea
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.comm.names import is_valid_handle
-from sot_tui.engine.client import InboxMessage, PromptTarget
+from sot_tui.engine.client import PromptTarget
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
+from sot_tui.screens.mail import quoting
 from sot_tui.screens.mail.drafts import (
     AUTOSAVE_SECS,
     BROADCAST_SLOT,
@@ -29,7 +30,6 @@ from sot_tui.screens.mail.drafts import (
     format_address,
     make_draft_key_for_many_recipients,
     make_draft_key_for_recipient,
-    make_draft_key_for_reply,
 )
 from sot_tui.screens.mail.recipients import (
     explain_why_not_online,
@@ -55,10 +55,6 @@ if TYPE_CHECKING:
 PASTE_TRUNCATED_MESSAGE = (
     f"Only the first {PASTE_LIMIT:,} characters were pasted. To send a whole file, use sot-tui send --file"
 )
-QUOTE_LINES = 30
-"""Maximum number of lines quoted in a reply."""
-ABOUT_CHARS = 200
-"""Maximum length of the "In reply to" line."""
 _SUGGESTION_LINES = 5
 _MIN_HANDLE_CELLS = 8
 _MAX_HANDLE_CELLS = 30
@@ -75,9 +71,9 @@ def make_compose_dialog_for_address(machine_state: MachineState, handle: str, no
 
 def make_dialog_quoting_agent_question(machine_state: MachineState, handle: str, question: str) -> ComposeScreen:
     """Return a compose dialog that quotes an agent's question."""
-    quote = "\n".join(map(_quote_line, question.split("\n")))
+    quote = "\n".join(map(quoting.quote_line, question.split("\n")))
     text = f"@{handle} asks:\n{quote}\n\n"
-    about = _shorten_to_first_line(question)
+    about = quoting.summarize(question)
     draft = Draft(make_draft_key_for_recipient(handle), to=handle, text=text, about=about, prefill=text)
     return _make_dialog(machine_state, draft)
 
@@ -85,14 +81,6 @@ def make_dialog_quoting_agent_question(machine_state: MachineState, handle: str,
 def compose_new_message(machine_state: MachineState) -> ComposeScreen:
     """Return a compose dialog with no recipient filled in."""
     return _make_dialog(machine_state, Draft(make_draft_key_for_recipient("")))
-
-
-def compose_reply(machine_state: MachineState, message: InboxMessage) -> ComposeScreen:
-    """Return a compose dialog that quotes the message being replied to."""
-    text = quote_message(message)
-    about = _shorten_to_first_line(message.text.lstrip("\n"))
-    draft = Draft(make_draft_key_for_reply(message), to=message.sender, text=text, about=about, prefill=text)
-    return _make_dialog(machine_state, draft)
 
 
 def compose_broadcast(machine_state: MachineState) -> ComposeScreen:
@@ -111,23 +99,12 @@ def _make_dialog(machine_state: MachineState, new_draft: Draft, note: str = "") 
     return ComposeScreen(machine_state, machine_state.get_or_add_machine_draft(new_draft), note)
 
 
-def _shorten_to_first_line(text: str) -> str:
-    first_line, _, _ = text.partition("\n")
-    return first_line[:ABOUT_CHARS]
-
-
-def _quote_line(line: str) -> str:
-    return f"> {show.sanitize_long_line(line)}".rstrip()
-
-
-def quote_message(message: InboxMessage) -> str:
-    """Return the start of a reply: an attribution line, then the original text with `>` before each line."""
-    lines = message.text.replace("\r\n", "\n").rstrip("\n").split("\n")
-    quote = [_quote_line(line) for line in lines[:QUOTE_LINES]]
-    if len(lines) > QUOTE_LINES or not message.is_complete:
-        quote.append("> […]")
-    when = f" at {show.sanitize(message.at)}" if message.at else ""
-    return "\n".join([f"@{message.sender} wrote{when}:", *quote, "", ""])
+def list_destinations(machine_state: MachineState, recipient: str) -> list[Destination]:
+    """Return the agent whose files a text box completes: the recipient, if it runs on this machine."""
+    entry = machine_state.find_agent_list_entry(recipient)
+    if entry is None or not entry.agent.is_local:
+        return []
+    return [Destination(machine_state.client, PromptTarget(recipient))]
 
 
 def explain_why_draft_cannot_be_sent(draft: Draft) -> str:
@@ -366,11 +343,7 @@ class ComposeScreen(Dialog[None]):
         self.get_cached_child("compose-text", TextBox).type_text("\n")
 
     def _list_destinations(self) -> list[Destination]:
-        """Return the agent for which the text box attaches files: the recipient, if it runs on this machine."""
-        entry = self.machine_state.find_agent_list_entry(self._draft.to)
-        if entry is None or not entry.agent.is_local:
-            return []
-        return [Destination(self.machine_state.client, PromptTarget(self._draft.to))]
+        return list_destinations(self.machine_state, self._draft.to)
 
     # -- sending -------------------------------------------------------------------------------------------------------
 

@@ -1,7 +1,7 @@
 """Unsent messages and prompts, and the unused text of dialogs' fields (see `text_box/field_draft.py`).
 
 The engine stores each draft on disk until its message is in the recipient's inbox, so a failed send, a closed dialog or
-quitting never loses text. There is one draft for each recipient or message being replied to (its "slot"). Writing to
+quitting never loses text. There is one draft for each recipient or thread (its "slot"). Writing to
 the same one again reopens that draft.
 
 All open dashboards share the drafts. Each saves its edits under its own name, so none overwrites another's, and a draft
@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.text import short_hash
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.engine.client import (
     UNSENT_PROMPT,
@@ -42,7 +43,8 @@ from sot_tui.screens.actions import key_label_for
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping
 
-    from sot_tui.engine.client import Command, EngineClient, InboxMessage
+    from sot_tui.comm.threads import ThreadId
+    from sot_tui.engine.client import Command, EngineClient
 
 T = TypeVar("T")
 
@@ -65,8 +67,8 @@ def format_address(key: str) -> str:
     return f"@{handle} on {machine}" if machine else f"@{handle}"
 
 
-def make_draft_key_for_reply(message: InboxMessage) -> str:
-    return f"re:{message.inbox}:{message.line}:{message.mark}"
+def make_draft_key_for_thread(thread: ThreadId) -> str:
+    return f"re:{thread.kind.value}:{short_hash(' '.join(thread.parties))}"
 
 
 def make_draft_key_for_many_recipients(handles: tuple[str, ...]) -> str:

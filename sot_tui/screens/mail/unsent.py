@@ -13,18 +13,20 @@ from textual.content import Content
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.plurals import pluralize
+from sot_tui.comm.threads import extract_first_unquoted_line
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, BaseScreen, Dialog
 from sot_tui.screens.dialogs.confirm import ConfirmDialog, Dangerous
 from sot_tui.screens.list import wording
-from sot_tui.screens.mail import compose, message_list
+from sot_tui.screens.mail import compose
 from sot_tui.screens.mail.drafts import Draft, format_address
 from sot_tui.screens.prompts.recipients import format_recipient_names
 from sot_tui.screens.prompts.sending import start_sending_draft
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.reader import TextViewer
+from sot_tui.screens.widgets.split_view import SplitView
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
 if TYPE_CHECKING:
@@ -51,7 +53,8 @@ class DraftsScreen(BaseScreen[None]):
     def compose(self) -> ComposeResult:
         yield show.SanitizedTextWidget(id="mail-title")
         yield StuckLockBanner(self.machine_state)
-        yield message_list.build_list_and_reading_pane(LineList(self._paint_entry, id="index"))
+        preview = Vertical(show.SanitizedTextWidget(id="letter-head"), TextViewer(id="letter-text"), id="letter")
+        yield SplitView(LineList(self._paint_entry, id="index"), preview, id="mail")
         yield StatusMessageLine(self.machine_state)
         yield KeyHintLine(KeyContext.DRAFTS)
 
@@ -154,7 +157,7 @@ class DraftsScreen(BaseScreen[None]):
             return ()
         name_width = min(_NAME_CELLS, max(8, width // 3))
         text_width = max(0, width - 4 - name_width - 2 - _AGE_CELLS - 1)
-        first_line = next((line for line in draft.text.split("\n") if line.strip() and not line.startswith(">")), "")
+        first_line = extract_first_unquoted_line(draft.text)
         return (
             StyledTextSpan("▌ " if selected else "  ", "bar"),
             StyledTextSpan(show.fit_to_width(show.FAILED if draft.send_error else "", 2), "warn"),

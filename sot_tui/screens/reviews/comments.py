@@ -10,7 +10,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import short_hash
 from sot_tui.engine.client import HEAD_CHARS, MarkChangesReviewed, MarkFileViewed, ReadInbox, SaveReviewComment
-from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail import fate
 from sot_tui.screens.prompts.sending import describe_successful_send, send_to_agent
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.work.reviews.comments import format_comments, move_comment
@@ -145,7 +145,7 @@ class ReviewComments:
         ):
             page = await self._machine_state.client.run_command(ReadInbox(handle))
             self._delivery_status |= {
-                short_hash(message.text): message_list.describe_delivery(message) for message in page.messages
+                short_hash(message.text): fate.describe_delivery(message) for message in page.messages
             }
 
 

@@ -16,7 +16,7 @@ from sot_tui.engine.client import ReadRemoteScreen, RemoteAgentScreen
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
 
@@ -95,4 +95,4 @@ class RemoteTerminalScreen(BaseScreen[None]):
         self.set_widget_text("far-head", title)
 
     def action_messages(self) -> None:
-        self.app.push_screen(InboxScreen(self.machine_state, self.handle))
+        self.app.push_screen(MessagesScreen(self.machine_state, self.handle, only_agent=True))

@@ -1,7 +1,7 @@
 """A scrollable viewer for long untrusted text. It wraps the text and paints only the visible lines.
 
 A message can have millions of characters, so it is wrapped in chunks, one per event loop iteration, to keep the UI
-responsive. Quoted lines are dimmed and search terms are highlighted. All text is sanitized through `show`.
+responsive. Quoted lines are dimmed. All text is sanitized through `show`.
 """
 
 from __future__ import annotations
@@ -31,14 +31,13 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     """A read-only text view that scrolls with the list keys while it has focus."""
 
     BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(actions.KeyContext.LISTS)]
-    COMPONENT_CLASSES: ClassVar[set[str]] = {"reader--quote", "reader--hit", "reader--note", "reader--selected"}
+    COMPONENT_CLASSES: ClassVar[set[str]] = {"reader--quote", "reader--note", "reader--selected"}
     DEFAULT_CSS = """
     TextViewer {
         overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; scrollbar-gutter: stable;
         background: transparent;
     }
     TextViewer > .reader--quote { color: $faint; text-style: italic; }
-    TextViewer > .reader--hit { background: $accent 35%; text-style: bold; }
     TextViewer > .reader--note { color: $faint; }
     TextViewer > .reader--selected { background: $primary 40%; }
     """
@@ -46,18 +45,16 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  (Textual's own name)
         super().__init__(id=id)
         self._text = self._note = ""
-        self._search_terms: tuple[str, ...] = ()
         self._lines: list[tuple[str, str]] = []
         """Each wrapped line with the name of its component class."""
         self._pending_chunks: Iterator[list[tuple[str, str]]] = iter(())
         self._generation = 0
 
-    def show_text(self, text: str, *, note: str = "", words: tuple[str, ...] = ()) -> None:
-        """Show untrusted text from the top, with an optional note below it and search terms highlighted."""
-        if (text, note, words) != (self._text, self._note, self._search_terms):
+    def show_text(self, text: str, *, note: str = "") -> None:
+        """Show untrusted text from the top, with an optional note below it."""
+        if (text, note) != (self._text, self._note):
             self._text = text
             self._note = note
-            self._search_terms = tuple(word.lower() for word in words if word)
             self.scroll_to(y=0, animate=False, immediate=True)
             self._start_wrapping()
 
@@ -106,23 +103,15 @@ class TextViewer(ScrollKeysMixin, ScrollView, can_focus=True):
         return strip.adjust_cell_length(width, self.rich_style).apply_offsets(0, index)
 
     def _highlight_line(self, line: str, base: Style, index: int) -> list[Segment]:
-        """Split a line into segments, highlighting the mouse selection or, without one, the search matches."""
+        """Split a line into segments, highlighting the mouse selection."""
         selection = self.text_selection
         span = selection.get_span(index) if selection is not None else None
-        if span is not None:
-            start = span[0]
-            end = len(line) if span[1] == -1 else span[1]
-            spans = [(start, end)]
-            style = base + self._get_component_rich_style("selected")
-        else:
-            spans = _find_match_spans(line, self._search_terms)
-            style = base + self._get_component_rich_style("hit")
-        pieces: list[Segment] = []
-        done = 0
-        for start, end in spans:
-            pieces += [Segment(line[done:start], base), Segment(line[start:end], style)]
-            done = end
-        return [*pieces, Segment(line[done:], base)]
+        if span is None:
+            return [Segment(line, base)]
+        start = span[0]
+        end = len(line) if span[1] == -1 else span[1]
+        style = base + self._get_component_rich_style("selected")
+        return [Segment(line[:start], base), Segment(line[start:end], style), Segment(line[end:], base)]
 
     def _get_component_rich_style(self, part: str) -> Style:
         return self.get_visual_style(f"reader--{part}").rich_style
@@ -170,24 +159,3 @@ def _wrap_in_chunks(text: str, note: str, width: int) -> Iterator[list[tuple[str
     if note:
         chunk += [("", ""), *((line, "note") for line in show.wrap_text(show.sanitize(note), width))]
     yield chunk
-
-
-def _find_match_spans(line: str, words: tuple[str, ...]) -> list[tuple[int, int]]:
-    """Return the non-overlapping spans where the search terms occur in a line, from left to right."""
-    lowered = line.lower()
-    # Lowering some characters changes their length, and then the positions would not fit the line.
-    if not words or len(lowered) != len(line):
-        return []
-    matches: list[tuple[int, int]] = []
-    for word in words:
-        at = lowered.find(word)
-        while at >= 0:
-            matches.append((at, at + len(word)))
-            at = lowered.find(word, at + len(word))
-    spans: list[tuple[int, int]] = []
-    previous_end = 0
-    for start, end in sorted(matches):
-        if not spans or start >= previous_end:
-            spans.append((start, end))
-            previous_end = end
-    return spans

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sot_tui.screens.show import extract_first_unquoted_line
+from sot_tui.comm.threads import extract_first_unquoted_line
 
 
 @pytest.mark.parametrize(

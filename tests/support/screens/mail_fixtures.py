@@ -10,8 +10,7 @@ from textual.widgets import TextArea
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.screens.mail.compose import ComposeScreen
-from sot_tui.screens.mail.mail import InboxScreen
-from sot_tui.screens.mail.message_list import MessageListScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 
@@ -48,32 +47,37 @@ def read_inbox(path: Path, handle: str) -> list[dict[str, object]]:
     return [json.loads(line) for line in inbox_file.read_text().splitlines()] if inbox_file.exists() else []
 
 
-async def open_mail(opened: OpenDashboard, handle: str) -> InboxScreen:
+async def open_mail(opened: OpenDashboard, handle: str) -> MessagesScreen:
     opened.nav.select(handle)
     await opened.pilot.press("enter")
-    await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
+    await opened.until(lambda: isinstance(opened.app.screen, MessagesScreen), "the mail")
     screen = opened.app.screen
-    assert isinstance(screen, InboxScreen)
+    assert isinstance(screen, MessagesScreen)
+    await opened.until(lambda: not screen.listing.pending and screen.pane.is_settled.is_set(), "the conversations")
     return screen
 
 
 def index(opened: OpenDashboard) -> LineList:
-    return opened.app.screen.query_one("#index", LineList)
+    return opened.app.screen.query_one("#index, #threads", LineList)
 
 
 def visible_index_lines(opened: OpenDashboard) -> list[str]:
     """Return the rendered text of the message list's visible lines."""
     lines = index(opened)
-    count = min(len(lines.line_keys), lines.size.height)
-    return [lines.render_line(y).text.rstrip() for y in range(count)]
+    rows = (lines.render_line(y).text.rstrip() for y in range(lines.size.height))
+    return [row for row in rows if row]
 
 
 def body(opened: OpenDashboard) -> str:
-    return opened.app.screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
+    """Return what is in sight of the conversation, or the preview on the drafts screen."""
+    screen = opened.app.screen
+    if isinstance(screen, MessagesScreen):
+        return screen.pane.view.visible_text
+    return screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
 
 
 def compose_area(opened: OpenDashboard) -> TextArea:
-    return opened.app.screen.query_one("#compose-text", TextArea)
+    return opened.app.screen.query_one("#compose-text, #reply-text", TextArea)
 
 
 async def wait_for_screen(opened: OpenDashboard, kind: type[object]) -> None:
@@ -85,8 +89,7 @@ __all__ = [
     "ME",
     "STALE",
     "ComposeScreen",
-    "InboxScreen",
-    "MessageListScreen",
+    "MessagesScreen",
     "body",
     "compose_area",
     "index",

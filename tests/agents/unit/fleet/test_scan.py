@@ -67,7 +67,7 @@ def test_first_frame_leaves_a_missing_machine_name_for_the_engine_to_report(scen
 
 def read_questions(scene, listed):
     mail = InboxSummary(MailCountStatus.COUNTED, 2, total=2)
-    return open_questions.with_unanswered_mail_questions(scene.home, "me", mail, (), listed)
+    return open_questions.complete_user_summary(scene.home, "me", mail, (), listed)
 
 
 def test_only_open_questions_count_and_those_of_unlisted_senders_count_as_unseen(scene):

@@ -1,0 +1,111 @@
+"""Names the senders and recipients of messages as the agent list does. No I/O."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections import Counter
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.comm.threads import ThreadId, ThreadKind
+from sot_tui.screens import show
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.window_state import MachineState
+
+YOU = "You"
+_PASSES_FOR_OTHERS = re.compile(r"\s*@|[\W_]*[y\x80-\U0010ffff][o0\x80-\U0010ffff][u\x80-\U0010ffff](?![^\W_])")
+"""Begins like an address, or with "you". Any letter outside ASCII may be a lookalike."""
+
+
+class Party(NamedTuple):
+    """A sender or recipient. Its texts are sanitized."""
+
+    title: str
+    address: str = ""
+    """Set if the title alone could be mistaken for somebody else."""
+    details: str = ""
+    """Its program and project."""
+    is_user: bool = False
+
+    @property
+    def name(self) -> str:
+        return f"{self.title} {self.address}" if self.address else self.title
+
+    def fit(self, cells: int) -> str:
+        """Return the name in at most `cells`. The title gives way to the address."""
+        if not self.address:
+            return show.fit_to_width(self.title, cells).rstrip()
+        room = cells - show.cell_width(self.address) - 1
+        title = show.fit_to_width(self.title, room).rstrip() if room > len(YOU) else ""
+        return show.fit_to_width(f"{title} {self.address}".lstrip(), cells).rstrip()
+
+
+class AddressBook:
+    """The names at one moment. If two machines list an address, it means the agent on `machine`."""
+
+    def __init__(self, machine: MachineState) -> None:
+        self.machine = machine
+        machines = machine.dashboard.machines.values()
+        self._own_addresses = {state.fleet.operator for state in machines if state.fleet.operator}
+        self._entries: dict[str, AgentListEntry] = {}
+        for state in (machine, *machines):
+            for entry in state.agents_on_this_machine.entries.values():
+                if entry.agent.address:
+                    self._entries.setdefault(entry.agent.address, entry)
+        self._title_counts = Counter(_fold(_get_title(entry)) for entry in self._entries.values())
+
+    def is_user(self, address: str) -> bool:
+        return address in self._own_addresses
+
+    def find_entry(self, address: str) -> AgentListEntry | None:
+        return self._entries.get(address)
+
+    def look_up(self, address: str, at: float = 0.0) -> Party:
+        """Return who has an address, or who had it at the time `at`."""
+        if self.is_user(address):
+            return Party(YOU, is_user=True)
+        mention = show.sanitize(f"@{address}")
+        entry = self._entries.get(address)
+        if entry is None:
+            return Party(mention)
+        # The next agent in a folder takes over its address, and must not be named as the author of older messages.
+        row = entry.agent.row
+        if row and row.created_at and 0 < at < row.created_at:
+            return Party(mention, details="an earlier agent")
+        title = _get_title(entry)
+        details = show.sanitize(", ".join(fact for fact in _list_facts(entry) if fact not in title))
+        if _PASSES_FOR_OTHERS.match(_fold(title)):
+            return Party(f"“{title}”", mention, details)
+        return Party(title, mention if self._title_counts[_fold(title)] > 1 else "", details)
+
+    def name_thread(self, thread: ThreadId, cells: int, at: float = 0.0) -> str:
+        """Return a title such as "You, Signer" in at most `cells`."""
+        parties = sorted((self.look_up(address, at) for address in thread.parties), key=lambda party: not party.is_user)
+        if thread.kind is ThreadKind.BROADCAST:
+            return join_names(parties[0], " to ", Party("all"), cells)
+        if thread.kind is ThreadKind.DAMAGED:
+            return join_names(Party("No sender"), ", ", parties[0], cells)
+        if len(parties) == 1:
+            return parties[0].fit(cells)
+        return join_names(parties[0], ", ", parties[1], cells)
+
+
+def join_names(first: Party, separator: str, second: Party, cells: int) -> str:
+    """Give each name half of the room, and what the other does not need."""
+    room = max(2, cells - len(separator))
+    left = first.fit(max(room // 2, room - show.cell_width(second.name)))
+    return f"{left}{separator}{second.fit(room - show.cell_width(left))}"
+
+
+def _get_title(entry: AgentListEntry) -> str:
+    return show.sanitize(entry.label.title or entry.caption)
+
+
+def _list_facts(entry: AgentListEntry) -> tuple[str, ...]:
+    return (entry.program if entry.program_is_agent else "", entry.project.name, entry.machine)
+
+
+def _fold(title: str) -> str:
+    return unicodedata.normalize("NFKC", title).casefold()

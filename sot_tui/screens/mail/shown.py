@@ -1,0 +1,68 @@
+"""Decides when the user has seen a message of theirs, and tells the engine."""
+
+from __future__ import annotations
+
+from time import monotonic
+from typing import TYPE_CHECKING
+
+from sot_tui.screens.mail import engine_calls
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from textual.widget import Widget
+
+    from sot_tui.engine.client import InboxMessage
+    from sot_tui.screens.mail.threads import ListedThread
+    from sot_tui.screens.window_state import MachineState
+
+DWELL_SECS = 1.0
+"""How long a thread must stay on the page. Moving past it in the list does not count as reading it."""
+PRESENT_SECS = 60.0
+"""This long after the last key, nobody may be looking. What arrives then stays unread until the next key."""
+
+
+class ShownMessages:
+    """Tracks the thread that is on the page of `pane`."""
+
+    def __init__(self, pane: Widget, entry: ListedThread) -> None:
+        self._pane = pane
+        self._entry = entry
+        self._dashboard = entry.users_machine.dashboard
+        self._first_painted_at: float | None = None
+        self._painted: dict[str, InboxMessage] = {}
+        self._reported: set[str] = set()
+
+    def record(self, readable: Iterable[InboxMessage], *, is_deliberate: bool = False) -> None:
+        """Take note of the messages in sight. `is_deliberate` says that the user has just acted on this thread."""
+        app = self._pane.app
+        last_input = self._dashboard.typed_at
+        is_present = app.app_focus and (not last_input or monotonic() - last_input < PRESENT_SECS)
+        if not self._pane.screen.is_active or not (is_present or is_deliberate):
+            return
+        now = self._dashboard.now()
+        for message in readable:
+            if self._first_painted_at is None:
+                self._first_painted_at = now
+            if not message.opened and message.key not in self._reported:
+                self._painted[message.key] = message
+        has_stayed = self._first_painted_at is not None and now - self._first_painted_at >= DWELL_SECS
+        if self._painted and (is_deliberate or has_stayed):
+            self._report()
+
+    def _report(self) -> None:
+        for machine in self._entry.machines:
+            own = tuple(message for message in self._painted.values() if self._entry.find_holder(message) is machine)
+            if own and machine.fleet.is_host:
+                self._reported.update(message.key for message in own)
+                # The app owns the worker, because the user may be leaving the screen.
+                self._pane.app.run_worker(_mark_shown(machine, own), group="shown", exit_on_error=False)
+        self._painted.clear()
+
+    async def wait_until_stored(self) -> None:
+        for worker in [worker for worker in self._pane.app.workers if worker.group == "shown"]:
+            await worker.wait()
+
+
+async def _mark_shown(machine: MachineState, messages: tuple[InboxMessage, ...]) -> None:
+    machine.show_command_result(await engine_calls.mark_shown(machine, messages))
