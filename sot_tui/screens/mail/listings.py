@@ -71,8 +71,11 @@ class Conversations(Listing):
         del on_progress
         listed = await engine_calls.list_threads(machine, ListThreads(self.party))
         self._problems[machine] = (listed.error,) if listed.error else listed.notes
-        if not listed.error:  # otherwise the last list stays: unreadable does not mean empty
-            self._lists[machine] = listed
+        if self._problems[machine]:  # unreadable does not mean gone, so the threads that are missing stay listed
+            present = {summary.thread for summary in listed.threads}
+            missing = (summary for summary in self._lists[machine].threads if summary.thread not in present)
+            listed = replace(listed, threads=(*listed.threads, *missing))
+        self._lists[machine] = listed
         entries = combine_threads(self._lists)
         book = AddressBook(machine)
         for entry in entries:

@@ -18,7 +18,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.mail import fate
 from sot_tui.screens.mail.names import AddressBook, Party
 from sot_tui.screens.results.markdown import render_markdown
-from sot_tui.screens.widgets.lines import StyledTextSpan
+from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -40,6 +40,8 @@ class ShownMessage(NamedTuple):
     body: MessageBody | None
     """More of a long message's text, once that is loaded."""
     is_new: bool
+    takes_numbers: bool
+    """Whether it is the question that a number key would answer."""
 
 
 def lay_out_message(book: AddressBook, shown: ShownMessage, cells: int, terms: Sequence[str]) -> list[Row]:
@@ -54,7 +56,7 @@ def lay_out_message(book: AddressBook, shown: ShownMessage, cells: int, terms: S
         *rows,
         *_wrap_note(show.ELLIPSIS, _describe_missing_text(shown), "dim", cells),
         *_list_choices(message, cells),
-        *_list_notes(book, message, cells),
+        *_list_notes(book, shown, cells),
     ]
 
 
@@ -122,7 +124,8 @@ def _list_choices(message: InboxMessage, cells: int) -> list[Row]:
     return rows
 
 
-def _list_notes(book: AddressBook, message: InboxMessage, cells: int) -> list[Row]:
+def _list_notes(book: AddressBook, shown: ShownMessage, cells: int) -> list[Row]:
+    message = shown.message
     if message.kind in _ODD_LINES:
         return _wrap_note("!", _ODD_LINES[message.kind], "dim", cells)
     if message.kind is MessageKind.BROADCAST:
@@ -135,8 +138,11 @@ def _list_notes(book: AddressBook, message: InboxMessage, cells: int) -> list[Ro
         unread = f"{name} has not read this yet"
         rows += _wrap_note(show.UNREAD, f"{unread}: {reason}" if reason else unread, "dim", cells)
     if fate.find_open_question(book, message):
-        awaited = "your answer" if recipient.is_user else f"an answer from {name}"
-        rows += _wrap_note(ASKS, f"Waiting for {awaited}", "asks", cells)
+        note = "Waiting for your answer" if recipient.is_user else f"Waiting for an answer from {name}"
+        if shown.takes_numbers and questions.parse_choices(message.text):
+            note += ". Press a number"
+        # Always one row, because the rows in sight decide which question takes the numbers.
+        rows.append((fit_span(f"{ASKS} {note}", cells, "asks"),))
     return rows
 
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 DWELL_SECS = 1.0
-"""How long a thread must stay on the page. Moving past it in the list does not count as reading it."""
+"""How long a thread must stay open after a message has appeared. Moving past it in the list is not reading it."""
 PRESENT_SECS = 60.0
 """This long after the last key, nobody may be looking. What arrives then stays unread until the next key."""
 
@@ -29,8 +29,8 @@ class ShownMessages:
         self._pane = pane
         self._entry = entry
         self._dashboard = entry.users_machine.dashboard
-        self._first_painted_at: float | None = None
-        self._painted: dict[str, InboxMessage] = {}
+        self._painted: dict[str, tuple[InboxMessage, float]] = {}
+        """The new messages that have been in sight, and since when."""
         self._reported: set[str] = set()
 
     def record(self, readable: Iterable[InboxMessage], *, is_deliberate: bool = False) -> None:
@@ -42,22 +42,20 @@ class ShownMessages:
             return
         now = self._dashboard.now()
         for message in readable:
-            if self._first_painted_at is None:
-                self._first_painted_at = now
             if not message.opened and message.key not in self._reported:
-                self._painted[message.key] = message
-        has_stayed = self._first_painted_at is not None and now - self._first_painted_at >= DWELL_SECS
-        if self._painted and (is_deliberate or has_stayed):
-            self._report()
+                self._painted.setdefault(message.key, (message, now))
+        seen = [message for message, since in self._painted.values() if is_deliberate or now - since >= DWELL_SECS]
+        for message in seen:
+            del self._painted[message.key]
+        self._report(seen)
 
-    def _report(self) -> None:
+    def _report(self, seen: list[InboxMessage]) -> None:
         for machine in self._entry.machines:
-            own = tuple(message for message in self._painted.values() if self._entry.find_holder(message) is machine)
-            if own and machine.fleet.is_host:
+            own = tuple(message for message in seen if self._entry.find_holder(message) is machine)
+            if own and machine.fleet.is_host and not machine.outage:
                 self._reported.update(message.key for message in own)
                 # The app owns the worker, because the user may be leaving the screen.
                 self._pane.app.run_worker(_mark_shown(machine, own), group="shown", exit_on_error=False)
-        self._painted.clear()
 
     async def wait_until_stored(self) -> None:
         for worker in [worker for worker in self._pane.app.workers if worker.group == "shown"]:

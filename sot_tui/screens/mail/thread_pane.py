@@ -115,7 +115,7 @@ class ThreadPane(Vertical):
         while True:
             await self._is_outdated.wait()
             page = await self._read_page(entry, start, self._top_message or wanted)
-            if not page.error:  # otherwise the page stays: unreadable does not mean empty
+            if page.messages or not (page.error or page.notes):  # unreadable does not mean empty
                 self.view.update_page(page)
 
     async def _read_page(self, entry: ListedThread, start: ThreadStart, around: InboxMessage | None) -> ThreadPage:
@@ -161,7 +161,7 @@ class ThreadPane(Vertical):
     def _lay_out(self, message: InboxMessage, cells: int) -> list[message_rows.Row]:
         if self.entry is None:
             raise LookupError("no thread is shown")
-        shown = message_rows.ShownMessage(message, self._bodies.get(message.key), message.key in self._were_new)
+        shown = message_rows.ShownMessage(message, self._bodies.get(message.key), is_new=message.key in self._were_new, takes_numbers=self.question is not None and self.question.key == message.key)
         return message_rows.lay_out_message(self._get_book(self.entry.users_machine), shown, cells, self._terms)
 
     def _show_notice(self, text: str, style: str) -> None:
@@ -214,9 +214,11 @@ class ThreadPane(Vertical):
         question = self.view.chosen_message
         if question not in asked:
             question = asked[-1] if asked else None
-        if question and (self.question is None or self.question.key != question.key):
-            self.question_shown_at = monotonic()
+        has_changed = (question and question.key) != (self.question and self.question.key)
         self.question = question
+        if has_changed:
+            self.question_shown_at = monotonic()
+            self.view.redraw()
 
     def _choose_reply_target(self, book: AddressBook, entry: ListedThread) -> ReplyTarget | None:
         agents = [address for address in entry.thread.parties if is_valid_handle(address) and not book.is_user(address)]

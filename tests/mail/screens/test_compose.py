@@ -27,11 +27,9 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.mail.compose import (
     ComposeScreen,
     make_compose_dialog_for_address,
-    quote_message,
 )
 from sot_tui.screens.mail.drafts import Draft, DraftStore
-from sot_tui.screens.mail.mail import InboxScreen
-from sot_tui.screens.mail.mail_search import MailSearchScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.recipients import suggest_recipient_handles
 from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
@@ -63,77 +61,6 @@ def known(opened: OpenDashboard) -> LineList:
 
 def flat(opened: OpenDashboard) -> str:
     return " ".join(opened.screen_text().replace("│", " ").split())
-
-
-# -- reply
-
-
-async def test_reply_is_filed_as_the_operator_and_confirmed(comm_home: Path) -> None:
-    put_entries(comm_home, anna=IDLE)
-    async with joined_dashboard(comm_home) as opened:
-        mail_to(opened.home, ME, "which branch?\n\nmain or wt\x1b?")
-        await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.pilot.press("r")
-        await wait_for_screen(opened, ComposeScreen)
-        assert "In reply to: which branch?" in opened.screen_text()
-        assert "@anna is online" in opened.screen_text()
-        head, quote = compose_area(opened).text.split("\n", 1)
-        assert head.startswith("@anna wrote at 2")
-        assert quote == "> which branch?\n>\n> main or wt␛?\n\n"
-        await opened.pilot.press("m", "a", "i", "n", "ctrl+s")
-        await wait_for_screen(opened, InboxScreen)
-        assert opened.widget_text("#message") == "Delivered to @anna"
-        (line,) = read_inbox(comm_home, "anna")
-        assert {key: line[key] for key in ("from", "to", "msg")} == {
-            "from": ME,
-            "to": "anna",
-            "msg": f"{head}\n{quote}main",
-        }
-        assert opened.app.dashboard.drafts.list_unsent() == []
-
-
-async def test_empty_reply_leaves_no_draft(comm_home: Path) -> None:
-    put_entries(comm_home, anna=IDLE)
-    async with joined_dashboard(comm_home) as opened:
-        mail_to(opened.home, ME, "one", "two")
-        await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-        await opened.pilot.press("r")
-        await wait_for_screen(opened, ComposeScreen)
-        await opened.pilot.press("escape")
-        assert opened.app.dashboard.drafts.list_unsent() == []
-        # Two messages of one sender are answered by two drafts.
-        for text in ("x", "y"):
-            await opened.pilot.press("r", text, "escape")
-            await wait_for_screen(opened, InboxScreen)
-            await opened.pilot.press("j")
-        assert sorted(draft.text[-1] for draft in opened.app.dashboard.drafts.list_unsent()) == ["x", "y"]
-
-
-@pytest.mark.parametrize(
-    ("sender", "reason"),
-    [
-        ("no handle!", "The sender has no valid address to reply to"),
-        (ME, "This is your own message"),
-    ],
-)
-async def test_reply_without_a_possible_recipient_says_why(comm_home: Path, sender: str, reason: str) -> None:
-    put_entries(comm_home, anna=IDLE)
-    async with joined_dashboard(comm_home) as opened:
-        mail_to(opened.home, ME, "hello", sender=sender)
-        await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.pilot.press("r")
-        await opened.until(lambda: opened.widget_text("#message") == reason)
-        assert isinstance(opened.app.screen, InboxScreen)
-
-
-def test_quote_of_a_long_message_has_its_beginning_and_says_there_is_more() -> None:
-    text = "\n".join(f"line {at}" for at in range(50))
-    quote = quote_message(inbox_message(1, "anna", text, 10)).split("\n")
-    assert quote[1] == "> line 0"
-    assert quote[30:] == ["> line 29", "> […]", "", ""]
 
 
 # -- before it is sent
@@ -371,10 +298,10 @@ async def test_read_only_dashboard_refuses_to_write_and_says_why(key: str) -> No
         )
         await pilot.press("m")
         await pilot.pause()
-        assert isinstance(app.screen, InboxScreen)
+        assert isinstance(app.screen, MessagesScreen)
         await pilot.press(key)
         await pilot.pause()
-        assert isinstance(app.screen, InboxScreen)
+        assert isinstance(app.screen, MessagesScreen)
 
 
 # -- to all
@@ -670,11 +597,10 @@ async def test_fast_keys_after_a_slash_go_to_the_search(comm_home: Path) -> None
     mail_to(home, "anna", "first hit", "second hit", sender="bob")
     async with joined_dashboard(comm_home) as opened:
         await open_mail(opened, "anna")
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
         for key in ("slash", "h", "i", "t", "enter", "j"):
             opened.app.post_message(Key(key, key if len(key) == 1 else "/" if key == "slash" else None))
         await opened.until(
-            lambda: len(index(opened).line_keys) == 2 and isinstance(opened.app.screen, MailSearchScreen)
+            lambda: len(index(opened).line_keys) == 2
         )
         await opened.until(lambda: index(opened).has_focus)
         assert opened.app.screen.query_one("#search-words", Input).value == "hit"

@@ -5,6 +5,9 @@ from dataclasses import replace
 
 import pytest
 
+from sot_tui.engine.client import ListThreads, ReadThread, MarkMessagesShown, ThreadList, ThreadPage, ThreadSummary
+from sot_tui.screens.mail.screen import MessagesScreen
+from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
 from sot_tui.engine.client import (
     CommandOutcome,
     CreateTempFileForEditor,
@@ -24,7 +27,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.machines.status import MachineOutage
-from sot_tui.screens.mail import compose, editor, mail, mail_search
+from sot_tui.screens.mail import compose, editor, listings
 from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.mail.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.text_box import sanitized
@@ -157,68 +160,47 @@ async def test_unfinished_unconfirmed_or_orphaned_draft_is_not_sent_or_deleted()
         assert A not in orphan.recipients
 
 
-@pytest.mark.shorten(mail, RETRY_SECS=0.001)
-async def test_unreadable_or_off_limits_inbox_is_neither_shown_as_empty_nor_marked(monkeypatch):
-    async def load(*pages):
-        async def answer(_command):
-            return replies.pop(0) if replies else pages[-1]
+def offer_threads(engine, *messages):
+    """Give the engine one thread for each message."""
+    pages = {message.thread: ThreadPage((message,)) for message in messages}
+    engine.answers[ListThreads] = ThreadList(tuple(ThreadSummary(message.thread, message) for message in messages))
+    engine.answers[ReadThread] = lambda command: asyncio.sleep(0, pages[command.thread])
 
-        replies = list(pages)
-        engine.answers[ReadInbox] = answer
-        screen.action_reload()
-        await one.until(lambda: not replies)
-        return window.dashboard.last_outcome and window.dashboard.last_outcome.message
 
+async def test_unreadable_mail_is_not_shown_as_empty(monkeypatch):
     engine = Engine()
-    first, second = (inbox_message(line, "anna", f"text {line}", 0) for line in (1, 2))
-    engine.answers |= {ReadInbox: MessagePage(ME), MarkMessageBatchRead: CommandOutcome(succeeded=False)}
+    first = inbox_message(1, "anna", "hello", 0)
+    engine.answers[ListThreads] = ThreadList(error="it is unreadable")
     async with open_scene(engine, SIZE) as one:
-        window = one.app.machine_state
-        screen = await show(one, mail.InboxScreen(window, ME))
+        screen = await show(one, MessagesScreen(one.app.machine_state))
+        await one.until(lambda: one.widget_text("#mail-problems") == "it is unreadable")
         assert "No message is selected" in screen.explain_why_action_unavailable("copy")
-        await load(MessagePage(ME, error="it is unreadable"))
-        assert "it is unreadable" in one.widget_text("#letter-head")
+        assert "No messages" not in one.screen_text()
 
-        page = MessagePage(ME, (first, second), 2, 7, ("it was cut",))
-        assert await load(MessagePage(ME, busy=True), page) == "it was cut"
-        assert (MarkMessageBatchRead(7) in engine.commands, screen.selected_message().read) == (True, False)
-        assert (await load(MessagePage(ME, error="it broke")), len(index(one).line_keys)) == ("it broke", 2)
-
-        other = replace(second, text="other", mark="other")
-        await load(MessagePage(ME, (other,), 2))
-        screen.mark_cached_message_opened(second)
-        assert (screen.message_for_key("1"), screen.message_for_key("2")) == (None, other)
-        newest = MessagePage(ME, (other,), 2)
-        older = MessagePage(ME, error="older ones are unreadable")
-        engine.answers[ReadInbox] = lambda command: asyncio.sleep(0, older if command.before else newest)
+        offer_threads(engine, first)
         screen.action_reload()
-        await one.until(lambda: screen.message_for_key("1") or window.dashboard.last_outcome.message == older.error)
+        await one.until(lambda: page_texts(one) == ["hello"] and not one.widget_text("#mail-problems"))
+        engine.answers |= {ListThreads: ThreadList(error="it broke"), ReadThread: ThreadPage(error="so did this")}
+        screen.action_reload()
+        await one.until(lambda: one.widget_text("#thread-notice") == "so did this")
+        assert (page_texts(one), len(index(one).line_keys)) == (["hello"], 1)
 
-        assert not mail.InboxScreen(window, "a-box")._should_mark_viewed_messages_read
-        engine.fleet = engine.fleet._replace(role=EngineRole.VIEWER)
-        await load(MessagePage(ME))
-        assert not engine.commands_of_type(ReadInbox)[-1].poll
-
-        monkeypatch.setattr(mail_search, "MAX_RESULTS", 2)
-        part = MailSearchResult((first, second), MailSearchPosition(("a",)), ("a is unreadable",))
-        engine.answers[SearchMail] = lambda command: asyncio.sleep(0, MailSearchResult() if command.position else part)
-        await show(one, mail_search.SentMessagesScreen(window, ME))
-        assert (window.dashboard.last_outcome.message, "stopped at" in one.widget_text("#mail-title")) == (
-            "a is unreadable",
-            True,
-        )
+        monkeypatch.setattr(listings, "MAX_RESULTS", 1)
+        engine.answers[SearchMail] = MailSearchResult((first,), MailSearchPosition(("a",)), ("a is unreadable",))
+        screen.action_sent()
+        await one.until(lambda: one.widget_text("#mail-problems").startswith("stopped at 1;"))
+        assert one.widget_text("#mail-problems").endswith("a is unreadable")
 
 
 async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports_any_cut(monkeypatch):
-    async def select(line):
-        index(one).select_key(str(line))
-        screen.show_selected_message()
-        await press(one)
+    async def select(position, words):
+        index(one).select_key(index(one).line_keys[position])
+        await one.until(lambda: words in body(one))
 
     async def act(name):
         await screen.action_act(name)
         await press(one)
-        return window.dashboard.last_outcome
+        return one.app.dashboard.last_outcome
 
     async def read_slowly(_command):
         await release.wait()
@@ -226,35 +208,25 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
 
     engine = Engine()
     release = asyncio.Event()
-    long = [replace(inbox_message(line, ME, f"start {line}", 0), chars=100) for line in (2, 3)]
-    engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "../x", f"text{CLEAR}", 0), *long), 3)
+    long = [replace(inbox_message(line, f"agent{line}", f"start {line}", line), chars=100) for line in (2, 3)]
+    offer_threads(engine, inbox_message(1, "../x", f"text{CLEAR}", 0), *long)
     monkeypatch.setattr(editor, "edit_file", lambda *_: asyncio.sleep(0, ""))
     async with open_scene(engine, SIZE) as one:
-        window = one.app.machine_state
-        screen = await show(one, mail.InboxScreen(window, ME))
-        screen.refresh_on_clock_tick()
-        for _ in range(2):
-            await show(one, DraftsScreen(window))
-        engine.moment += 60
-        screen.refresh_on_clock_tick()
-        engine.moment -= 60
-        await press(one, "escape", "escape")
-        assert engine.commands_of_type(MarkMessageOpened) == []
-
-        assert "no valid address" in screen.explain_why_action_unavailable("reply")
+        screen = await show(one, MessagesScreen(one.app.machine_state))
+        await one.until(lambda: "text" in body(one))
+        assert "nobody here to reply to" in screen.explain_why_action_unavailable("reply")
         await act("copy")
-        assert "\x1b" not in one.app.clipboard + "".join(visible_index_lines(one))
+        assert "\x1b" not in one.app.clipboard + body(one) + "".join(visible_index_lines(one))
 
         engine.answers[ReadMessage] = read_slowly
-        await select(2)
-        await select(1)
+        await select(1, "Loading the rest")
+        await select(0, "text")
         release.set()
         await press(one)
         assert "all of 2" not in body(one)
         engine.answers[ReadMessage] = MessageBody(error="it is gone")
-        await select(3)
-        assert ("start 3" in body(one), "it is gone" in one.screen_text()) == (True, True)
-        assert "your own message" in screen.explain_why_action_unavailable("reply")
+        await select(2, "it is gone")
+        assert "start 3" in body(one)
         assert (await act("copy")).message == "it is gone"
         engine.answers[ReadMessage] = MessageBody("a part", 100)
         assert not (await act("copy")).succeeded
@@ -266,13 +238,18 @@ async def test_reading_or_copying_gives_the_selected_message_escaped_and_reports
         assert engine.commands_of_type(ReadAndDeleteEditorFile) == [ReadAndDeleteEditorFile(file)]
 
 
-async def test_message_covered_by_another_screen_is_not_marked_as_opened():
+@pytest.mark.parametrize("obstacle", ["none", "covered", "read-only"])
+async def test_message_is_not_marked_under_another_screen_or_in_a_read_only_window(obstacle):
     engine = Engine()
-    engine.answers[ReadInbox] = MessagePage(ME, (inbox_message(1, "anna", "hello", 0),), 1)
-    async with open_scene(engine, (70, 24)) as one:
-        await show(one, mail.InboxScreen(one.app.machine_state, ME))
-        await show(one, DraftsScreen(one.app.machine_state))
+    offer_threads(engine, inbox_message(1, "anna", "hello", 0))
+    async with open_scene(engine, SIZE) as one:
+        screen = await show(one, MessagesScreen(one.app.machine_state))
+        await one.until(lambda: "hello" in body(one))
+        if obstacle == "covered":
+            await show(one, DraftsScreen(one.app.machine_state))
+        elif obstacle == "read-only":
+            engine.fleet = engine.fleet._replace(role=EngineRole.VIEWER)
         engine.moment += 60
-        one.app._refresh_screens()
-        await press(one)
-        assert engine.commands_of_type(MarkMessageOpened) == []
+        screen.pane.note_shown_messages()
+        await screen.pane.shown.wait_until_stored()
+        assert bool(engine.commands_of_type(MarkMessagesShown)) == (obstacle == "none")

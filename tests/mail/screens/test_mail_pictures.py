@@ -24,7 +24,8 @@ from sot_tui.engine.client import (
     SendMessage,
 )
 from sot_tui.fleet.values import EngineRole
-from sot_tui.screens.mail import mail_search
+from sot_tui.screens.mail.listings import SearchResults
+from sot_tui.engine.client import ListThreads, ReadThread, ThreadList, ThreadPage, ThreadSummary
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet, inbox_message
 from tests.support.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states
 
@@ -42,7 +43,7 @@ TO_ME = (
     inbox_message(2, "Analysis-wt-rot-box", "the rotation fit converges, chi² = 1.03", 8000, read=True, opened=True),
     inbox_message(3, "Backend-box", "going down for CI", 900, kind=MessageKind.BROADCAST, read=True, opened=True),
     inbox_message(4, "Backend-box", SCHEMA, 240, read=True),
-    inbox_message(5, "Paper-laptop", "漢字 und 👍🏽: figures are in\x1b]2;pwned\x07", 120, read=True),
+    inbox_message(5, "Paper-laptop", "漢字 und 👍🏽: figures are in\x1b]2;pwned\x07", 320, read=True),
     inbox_message(6, "", "{not json", None, kind=MessageKind.UNPARSED, read=True),
 )
 TO_OTHERS = (
@@ -50,6 +51,7 @@ TO_OTHERS = (
     inbox_message(9, ME, "keep it for one release", 200, inbox="Backend-box"),
     inbox_message(4, ME, "freeze at noon: only fixes to the schema", 90, inbox="Docs-box", kind=MessageKind.BROADCAST),
     inbox_message(2, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
+    inbox_message(5, "Backend-box", "v3:\n\n```python\nload_schema(version=3)\n```", 2900, inbox="Docs-box"),
 )
 REFUSED = "FAILED -> @Old-laptop: no live session holds @Old-laptop"
 
@@ -89,21 +91,36 @@ async def found(command: SearchMail) -> MailSearchResult:
     return MailSearchResult(tuple(filter(wanted, (*TO_ME, *TO_OTHERS))))
 
 
+def offer_threads(*messages):
+    """Return the engine's answers for these messages."""
+    threads = {}
+    for message in sorted(messages, key=lambda message: message.sent_at):
+        threads.setdefault(message.thread, []).append(replace(message, opened=message.opened or message.inbox != ME))
+
+    async def list_threads(command):
+        summaries = []
+        for thread, page in threads.items():
+            unread = sum(not message.opened and message.kind is MessageKind.DIRECTED for message in page)
+            if command.party in {"", *thread.parties}:
+                summaries.append(ThreadSummary(thread, page[-1], unread, bool(unread)))
+        return ThreadList(tuple(summaries))
+
+    async def read_thread(command):
+        return ThreadPage(tuple(threads[command.thread]))
+
+    return {ListThreads: list_threads, ReadThread: read_thread}
+
+
 async def never(_):
     await asyncio.Event().wait()
 
 
 NIGHT = "The log of the night, line by line. " * 30
 LONG = {
-    ReadInbox: MessagePage(ME, (replace(inbox_message(1, "Docs-box", NIGHT[:400], 60), chars=10_000_000),), 1),
+    **offer_threads(replace(inbox_message(1, "Docs-box", NIGHT[:400], 60), chars=10_000_000)),
     ReadMessage: MessageBody(NIGHT, 10_000_000),
 }
-PEEK = (
-    inbox_message(1, "Docs-box", "which schema do the docs describe?", 3000, inbox="Backend-box", read=True),
-    inbox_message(2, ME, "keep it for one release", 200, inbox="Backend-box", opened=True),
-    inbox_message(3, "Analysis-wt-rot-box", "thanks, refitting", 100, inbox="Backend-box"),
-)
-BROKEN = MessagePage(ME, error=f"the inbox of @{ME} could not be read: Input/output error")
+BROKEN = ThreadList(error=f"the inbox of @{ME} could not be read: Input/output error")
 SOME = BroadcastResult(False, "Broadcast to 8 of 9 agent(s).", failed=(REFUSED,), left=("Old-laptop",), reached=8)
 READ_ONLY = fleet(role=EngineRole.READ_ONLY, read_only_reason="this dashboard was opened read-only (--readonly)")
 
@@ -114,18 +131,16 @@ STATES = {
     "dead-lock": ("M", "m", ME, "Please look", {"fleet": fleet(lock=DEAD_HOLDER_LOCK)}),
     "read-only": ("M", "m r", ME, "opened read-only", {"fleet": READ_ONLY}),
     "reading": ("S", "m enter", ME, "Please look", {}),
-    "of-an-agent": ("SM", "m", "Backend-box", "keep it", {ReadInbox: MessagePage("Backend-box", PEEK, 3)}),
+    "of-an-agent": ("SM", "m m G", "Backend-box", "load_schema", {}),
     "long": ("L", "m", ME, "9,998,920", LONG),
-    "empty": ("S", "m", ME, "No messages", {ReadInbox: MessagePage(ME, (), 0)}),
-    "unreadable": ("S", "m", ME, "Input/output", {ReadInbox: BROKEN}),
-    "search": ("SL", "m slash s c h e m a enter", ME, "4 found", {}),
+    "empty": ("S", "m", ME, "No messages", offer_threads()),
+    "unreadable": ("S", "m", ME, "Input/output", {ListThreads: BROKEN}),
+    "search": ("SL", "m slash s c h e m a enter", ME, "5 found", {}),
     "search-begun": ("S", "m slash", ME, "Type words", {}),
     "search-in-vain": ("S", "m slash q", ME, "Nothing found", {}),
     "sent": ("M", "m s", ME, "2 not read yet", {}),
-    "threads": ("M", "m t", ME, "Threads with", {}),
-    "thread": ("M", "m t j j enter", ME, "3 messages", {}),
     "compose": ("SM", "c b o down", ME, "Press tab", {}),
-    "reply": ("SL", "m r", ME, "Reply to", {}),
+    "reply": ("SL", "m r", ME, "Enter sends", {}),
     "refused": (
         "SM",
         "r h i ctrl+s",
@@ -146,11 +161,11 @@ STATES = {
 
 @parametrize_states(STATES)
 async def test_picture(size, look, keys, state, svg, txt, monkeypatch):
-    monkeypatch.setattr(mail_search, "DEBOUNCE_SECS", 0)  # else a part of the word may be what is marked
+    monkeypatch.setattr(SearchResults, "TYPING_SECS", 0)  # else a part of the word may be what is marked
     who, words, answers = state
 
     def laid_out(client):
-        client.answers |= {ReadInbox: MessagePage(ME, TO_ME, len(TO_ME)), SearchMail: found} | answers
+        client.answers |= offer_threads(*TO_ME, *TO_OTHERS) | {SearchMail: found} | answers
 
     async with open_fleet(size, answers.get("fleet", fleet()), prepare_client=laid_out, **look) as pilot:
         app = pilot.app

@@ -10,6 +10,11 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Input
 
+from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
+from sot_tui.screens.mail.drafts import Draft
+from sot_tui.screens.mail.fate import describe_delivery
+from sot_tui.screens.mail.listings import MAX_RESULTS
+from tests.support.screens.scenes import open_scene
 from sot_tui.engine.client import (
     MailSearchPosition,
     MailSearchResult,
@@ -23,17 +28,10 @@ from sot_tui.engine.client import (
     YesNoUnknown,
 )
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail import shown
 from sot_tui.screens.mail.compose import ComposeScreen
-from sot_tui.screens.mail.mail import InboxScreen
-from sot_tui.screens.mail.mail_search import (
-    MAX_RESULTS,
-    MailSearchScreen,
-    SentMessagesScreen,
-    ThreadListScreen,
-    ThreadScreen,
-)
-from sot_tui.screens.mail.message_list import MAX_COPY_BYTES, describe_delivery
+from sot_tui.screens.mail.screen import MessagesScreen
+from sot_tui.screens.mail.sharing import MAX_COPY_BYTES
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.screens.fleets import FakeClient, fleet, inbox_message
@@ -70,56 +68,39 @@ def talk(path: Path) -> CommHome:
     return home
 
 
-async def search(opened: OpenDashboard, words: str) -> MailSearchScreen:
-    await open_mail(opened, "anna")
+async def search(opened, words):
+    screen = await open_mail(opened, "anna")
     await opened.pilot.press("slash")
-    await wait_for_screen(opened, MailSearchScreen)
-    screen = opened.app.screen
-    assert isinstance(screen, MailSearchScreen)
     field = screen.query_one("#search-words", Input)
     assert field.has_focus
     field.value = words
-    await opened.until(lambda: index(opened).line_keys or "Nothing found" in opened.screen_text())
+    await opened.until(lambda: screen.listing.machines and not screen.listing.pending and screen.pane.is_settled.is_set())
     return screen
 
 
-async def test_search_lists_hits_from_every_inbox_newest_first(comm_home: Path) -> None:
-    """From whom to whom, how it begins, its age; the words stand out in the message."""
-    talk(comm_home)
+async def test_search_lists_hits_from_every_inbox_newest_first(comm_home, monkeypatch):
+    monkeypatch.setattr(shown, "DWELL_SECS", float("inf"))
+    home = talk(comm_home)
+    mail_to(home, "anna", "all: schema day", sender=ME, to="", age=49)
     async with joined_dashboard(comm_home, size=(140, 30)) as opened:
-        await search(opened, "schema")
-        await opened.until(lambda: len(index(opened).line_keys) == 5)
-        assert [line[4:].split("  ")[0] for line in visible_index_lines(opened)] == [
-            "carl → ghost", "you → bob", "anna → you", "you → anna", "anna → you"
-        ]  # fmt: skip
+        screen = await search(opened, "SCHEMA")
+        assert listed_names(opened) == ["○ @carl → @ghost", "○ You to all", "anna → You", "○ You → anna", "anna → You"]
         assert "5 found" in opened.widget_text("#mail-title")
-        reader = opened.app.screen.query_one("#letter-text", TextViewer)
-        assert reader._search_terms == ("schema",)
-        styled = [segment for segment in reader.render_line(0) if segment.text == "schema"]
-        assert styled
-        assert styled[0].style is not None
-        assert styled[0].style.bold
+        assert [segment.text for segment in screen.pane.view.render_line(1) if segment.style.reverse] == ["schema"]
         assert not list((comm_home / "read").iterdir()), "nothing was moved"
 
 
-async def test_search_hit_opens_in_the_inbox_that_holds_it(comm_home: Path) -> None:
+async def test_search_hit_is_shown_in_its_conversation(comm_home):
     home = talk(comm_home)
-    mail_to(home, "anna", *(f"later {at}" for at in range(300)), sender="bob")
+    mail_to(home, "anna", *(f"later {at}" for at in range(300)), sender=ME)
     async with joined_dashboard(comm_home) as opened:
-        found = await search(opened, "which from:operator to:anna")
-        await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.pilot.press("enter", "enter")
-        await wait_for_screen(opened, InboxScreen)
-        await opened.until(lambda: body(opened) == "which schema?")
-        assert "Messages to anna" in opened.widget_text("#mail-title")
-        assert index(opened).selected_key == "1"
+        screen = await search(opened, "which from:operator to:anna")
+        assert page_texts(opened)[:2] == ["which schema?", "schema v3\n\nof course"]
+        assert screen.pane.view.selected_message.text == "which schema?"
+        await opened.pilot.press("enter", "slash")
+        await opened.until(lambda: screen.query_one("#search-words", Input).has_focus)
         await opened.pilot.press("escape")
-        assert opened.app.screen is found
-        assert index(opened).line_keys
-        await opened.pilot.press("slash")
-        assert found.query_one("#search-words", Input).has_focus
-        await opened.pilot.press("escape")
-        await wait_for_screen(opened, InboxScreen)
+        await opened.until(lambda: "Messages of anna" in opened.widget_text("#mail-title"))
 
 
 async def test_changing_the_search_words_ends_the_old_search(comm_home: Path) -> None:
@@ -152,15 +133,15 @@ async def test_only_new_hits_are_shown_if_the_words_change_during_a_search() -> 
     app = SotApp(client)
     async with app.run_test(size=(120, 30)) as pilot:
         await pilot.press("m", "slash", *"old")
-        lines = app.screen.query_one("#index", LineList)
+        lines = app.screen.query_one("#threads", LineList)
         while len(lines.line_keys) < 2:
             await pilot.pause(0.01)
         app.screen.query_one("#search-words", Input).value = "new"
-        while list(lines.line_keys) != ["Notes-box/1/1-3"]:
+        while list(lines.line_keys) != ["/Notes-box/1/1-3"]:
             await pilot.pause(0.01)
         asked = len(client.commands)
         await pilot.pause(0.1)
-        assert list(lines.line_keys) == ["Notes-box/1/1-3"]
+        assert list(lines.line_keys) == ["/Notes-box/1/1-3"]
         assert len(client.commands) == asked
 
 
@@ -181,13 +162,13 @@ async def test_search_delivers_hits_in_parts_and_leaving_ends_it() -> None:
         lines = None
         for _ in range(200):
             await pilot.pause(0.02)
-            if isinstance(app.screen, MailSearchScreen):
-                lines = app.screen.query_one("#index", LineList)
+            if isinstance(app.screen, MessagesScreen):
+                lines = app.screen.query_one("#threads", LineList)
                 if len(lines.line_keys) > 3:
                     break
         assert lines is not None
         assert len(lines.line_keys) > 3
-        assert "inboxes …" in str(app.screen.query_one("#mail-title").render())
+        assert "loading …" in str(app.screen.query_one("#mail-title").render())
         first, second = client.commands_of_type(SearchMail)[:2]
         assert first == SearchMail(("x",))
         assert second == SearchMail(("x",), position=MailSearchPosition(("Docs-box", "Notes-box"), 5, seen=1))
@@ -200,7 +181,7 @@ async def test_search_delivers_hits_in_parts_and_leaving_ends_it() -> None:
 
 async def test_search_stops_and_says_so_when_it_finds_too_much(monkeypatch: pytest.MonkeyPatch) -> None:
     assert MAX_RESULTS >= 1000
-    monkeypatch.setattr("sot_tui.screens.mail.mail_search.MAX_RESULTS", 3)
+    monkeypatch.setattr("sot_tui.screens.mail.listings.MAX_RESULTS", 3)
     client = FakeClient(fleet())
     many = tuple(inbox_message(at, "Docs-box", "hit", at, inbox="Docs-box") for at in range(1, 5))
     client.answers[SearchMail] = MailSearchResult(
@@ -215,60 +196,34 @@ async def test_search_stops_and_says_so_when_it_finds_too_much(monkeypatch: pyte
                 break
         await pilot.pause()
         assert len(client.commands_of_type(SearchMail)) == 1
-        assert "stopped at 3; add words to narrow it down" in str(app.screen.query_one("#mail-title").render())
-        assert app.dashboard.last_outcome is not None
-        assert app.dashboard.last_outcome.message == "@x: only the newest 500 are shown"
+        problems = str(app.screen.query_one("#mail-problems").render())
+        assert problems == "stopped at 3; add words to narrow it down; @x: only the newest 500 are shown"
 
 
 # -- sent
 
 
-async def test_sent_view_shows_what_was_sent_and_whether_it_was_read(comm_home: Path) -> None:
-    """A circle: not read yet; a tick: the reader's cursor has passed it. The message says by whom."""
+async def test_sent_view_shows_what_was_sent_and_whether_it_was_read(comm_home):
     home = talk(comm_home)
     async with joined_dashboard(comm_home, size=(140, 30)) as opened:
         await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.pilot.press("s")
-        await wait_for_screen(opened, SentMessagesScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-        await opened.until(
-            lambda: [line[2:].split("  ")[0] for line in visible_index_lines(opened)] == ["○ → bob (all)", "○ → anna"]
-        )
+        await opened.until(lambda: listed_names(opened) == ["○ You to all", "○ You → anna"])
         assert "2 messages · 2 not read yet" in opened.widget_text("#mail-title")
         await opened.pilot.press("j")
-        await opened.until(lambda: "Delivered, not read yet" in opened.widget_text("#letter-head"))
+        await opened.until(lambda: "anna has not read this yet" in body(opened))
         mark_all_read(home, "anna")
-        await opened.until(lambda: "Delivered, read" in opened.widget_text("#letter-head"))
-        await opened.until(lambda: visible_index_lines(opened)[1][2] == "✓", "the tick")
+        await opened.until(lambda: "has not read" not in body(opened) and listed_names(opened)[1] == "✓ You → anna")
         assert index(opened).selected_key == index(opened).line_keys[1], "the selection stays with its message"
+
+
+async def test_sent_view_among_an_agents_conversations_is_that_agents(comm_home):
+    talk(comm_home)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "bob")
         await opened.pilot.press("s")
-        await wait_for_screen(opened, InboxScreen)
-
-
-async def test_message_that_is_read_while_it_is_marked_as_opened_stays_read(comm_home, monkeypatch):
-    home = put_entries(comm_home, anna=IDLE)
-    mail_to(home, "anna", "which schema?", sender=ME)
-    may_mark = asyncio.Event()
-    async with joined_dashboard(comm_home, size=(140, 30)) as opened:
-        run_command = opened.engine.run_command
-
-        async def mark_late(command):
-            if isinstance(command, MarkMessageOpened):
-                await may_mark.wait()
-            return await run_command(command)
-
-        monkeypatch.setattr(opened.engine, "run_command", mark_late)
-        monkeypatch.setattr(message_list, "MARK_OPENED_SECS", 600)
-        screen = SentMessagesScreen(opened.app.machine_state, ME)
-        await opened.app.push_screen(screen)
-        await opened.until(screen.selected_message)
-        await opened.pilot.press("right")
-        mark_all_read(home, "anna")
-        await opened.until(lambda: screen.selected_message().read)
-        may_mark.set()
-        await opened.until(lambda: screen.selected_message().opened)
-        assert screen.selected_message().read
+        await opened.until(lambda: listed_names(opened) == ["○ bob → anna"])
+        assert "Sent by bob" in opened.widget_text("#mail-title")
 
 
 @pytest.mark.parametrize(
@@ -292,57 +247,6 @@ def test_unknown_fact_about_a_message_is_not_shown(one: object, words: str) -> N
 
     assert isinstance(one, InboxMessage)
     assert describe_delivery(one) == words
-
-
-# -- threads
-
-
-async def test_threads_view_lists_peers_and_a_thread_has_both_directions(
-    comm_home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """One line for each peer, who wrote last first, how many are new and how many there are; then the talk itself."""
-    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
-    talk(comm_home)
-    async with joined_dashboard(comm_home) as opened:
-        await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-        await opened.pilot.press("t")
-        await wait_for_screen(opened, ThreadListScreen)
-        await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
-        assert "2 threads" in opened.widget_text("#mail-title")
-        await opened.until(lambda: visible_index_lines(opened)[1].split()[:3] == ["●", "anna", "3"])
-        await opened.pilot.press("j", "enter")
-        await wait_for_screen(opened, ThreadScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 3)
-        await opened.until(
-            lambda: (
-                [line[2:].split("  ")[0].strip() for line in visible_index_lines(opened)]
-                == ["● anna", "○ → anna", "● anna"]
-            )
-        )
-        assert body(opened) == "schema v3\n\nof course", "it begins at the newest"
-        mail_to(opened.home, ME, "one more")
-        await opened.until(lambda: len(index(opened).line_keys) == 4)
-        await opened.pilot.press("k", "r")
-        await opened.until(lambda: opened.widget_text("#message") == "This is your own message")
-        await opened.pilot.press("G", "r")
-        await wait_for_screen(opened, ComposeScreen)
-        assert "In reply to: one more" in opened.screen_text()
-        await opened.pilot.press("escape", "t")
-        await wait_for_screen(opened, ThreadListScreen)
-        await opened.pilot.press("t")
-        await wait_for_screen(opened, InboxScreen)
-
-
-async def test_threads_of_another_inbox_are_its_own_and_move_no_cursor(comm_home: Path) -> None:
-    talk(comm_home)
-    async with joined_dashboard(comm_home) as opened:
-        await open_mail(opened, "anna")
-        await opened.pilot.press("t")
-        await wait_for_screen(opened, ThreadListScreen)
-        await opened.until(lambda: set(index(opened).line_keys) == {"bob", ME})
-        assert "Threads with anna" in opened.widget_text("#mail-title")
-        assert not list((comm_home / "read").iterdir())
 
 
 # -- copying
@@ -376,12 +280,10 @@ async def test_copy_of_a_long_message_takes_a_bounded_part_and_says_so(comm_home
 
 async def test_reader_wraps_a_long_text_without_blocking_the_event_loop() -> None:
     client = FakeClient(fleet())
-    long = replace(inbox_message(1, "Docs-box", "word " * 800, 5), chars=100_000)
-    client.answers[ReadInbox] = MessagePage(ME, (long,), 1)
-    client.answers[ReadMessage] = MessageBody("word " * 20_000, 100_000)
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("m")
+        app.dashboard.drafts.get_or_add_draft(Draft("to:anna", "anna", "word " * 20_000))
+        await pilot.press("u")
         await pilot.pause()
         reader = app.screen.query_one("#letter-text", TextViewer)
         for _ in range(100):
@@ -408,23 +310,19 @@ async def test_message_can_be_found_answered_and_sent_with_the_mouse_alone(comm_
     talk(comm_home)
     async with joined_dashboard(comm_home, size=(120, 30)) as opened:
         await opened.click_top_bar("message")
-        await wait_for_screen(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-        await opened.click_key("search")
-        await wait_for_screen(opened, MailSearchScreen)
-        await opened.pilot.press(*"course")
-        await opened.until(lambda: len(index(opened).line_keys) == 1)
-        await opened.pilot.click(index(opened), offset=(8, 0), times=2)
-        await wait_for_screen(opened, InboxScreen)
+        await wait_for_screen(opened, MessagesScreen)
         await opened.until(lambda: "of course" in body(opened))
-        await opened.click_key("reply")
-        await wait_for_screen(opened, ComposeScreen)
+        await opened.click_key("search")
+        await opened.pilot.press(*"main")
+        await opened.until(lambda: "1 found" in opened.widget_text("#mail-title") and "on main" in body(opened))
+        await opened.pilot.click("#reply-text")
         await opened.pilot.press("o", "k")
-        await opened.pilot.click("#compose-send")
-        await wait_for_screen(opened, InboxScreen)
+        await opened.click_key("send")
         await opened.until(lambda: opened.widget_text("#message") == "Delivered to @anna")
-        assert str(read_inbox(comm_home, "anna")[-1]["msg"]).endswith("> of course\n\nok")
+        assert str(read_inbox(comm_home, "anna")[-1]["msg"]).endswith("> the schema is on main\n\nok")
+        await opened.click_key("keep draft")
+        await opened.until(lambda: "new message" in opened.widget_text("#keys"))
         await opened.click_key("new message")
         await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.click("#compose-close")
-        await wait_for_screen(opened, InboxScreen)
+        await wait_for_screen(opened, MessagesScreen)

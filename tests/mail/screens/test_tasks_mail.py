@@ -8,20 +8,20 @@ import pytest
 from textual.events import MouseScrollDown
 from textual.widgets import Input
 
+from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
 from sot_tui.comm import inbox
 from sot_tui.engine.client import ReadInbox
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.mail import message_list
+from sot_tui.screens.mail import shown
 from sot_tui.screens.mail.compose import ComposeScreen
-from sot_tui.screens.mail.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen, ThreadScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
-    InboxScreen,
+    MessagesScreen,
     body,
     index,
     mail_to,
@@ -46,21 +46,14 @@ WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 async def click_row(opened: OpenDashboard, row: int, times: int = 1) -> None:
     """Click a line of the index."""
-    await opened.pilot.click(index(opened), offset=(8, row), times=times)
-
-
-def cursor_of(home: CommHome, handle: str) -> int:
-    """Return how many lines the cursor of a handle has passed."""
-    batch = inbox.read_unread_batch(home, handle)
-    assert isinstance(batch, inbox.UnreadMessageBatch)
-    return batch.start
+    await opened.click_list_line(index(opened), index(opened).line_keys[row], times=times)
 
 
 # -- reading ----------------------------------------------------------------------------------------------------------
 
 
 @WAYS
-async def test_whole_batch_of_own_mail_is_listed_before_the_cursor_passes_it(comm_home: Path, way: str) -> None:
+async def test_own_mail_is_shown_before_the_cursor_passes_it(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         mail_to(home, ME, "one", "two", "three")
@@ -70,10 +63,9 @@ async def test_whole_batch_of_own_mail_is_listed_before_the_cursor_passes_it(com
             await opened.pilot.press("m")
         else:
             await opened.click_top_bar("message")
-        await wait_for_screen(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 3)
+        await wait_for_screen(opened, MessagesScreen)
+        await opened.until(lambda: len(page_texts(opened)) == 3)
         await opened.until(lambda: cursor_of(home, ME) == 3)
-        assert "your inbox" in opened.widget_text("#mail-title")
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
 
 
@@ -87,18 +79,15 @@ async def test_viewing_other_mail_shows_each_message_and_moves_no_cursor(comm_ho
             await opened.pilot.press("enter")
         else:
             await opened.click_line("bob", times=2)
-        await wait_for_screen(opened, InboxScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 3)
-        assert "they stay unread" in opened.widget_text("#mail-title")
-        for row, key, text in ((2, "G", "three"), (1, "k", "two\n\nwith more"), (0, "g", "one")):
-            await (opened.pilot.press(key) if way == "keys" else click_row(opened, row))
-            await opened.until(lambda text=text: body(opened) == text)  # type: ignore[misc]
-            assert "Delivered, not read yet" in opened.widget_text("#letter-head")
+        await wait_for_screen(opened, MessagesScreen)
+        await opened.until(lambda: len(page_texts(opened)) == 3)
+        view = opened.app.screen.pane.view
+        await (opened.pilot.press("enter", "k") if way == "keys" else opened.pilot.click(view, offset=(5, 5)))
+        await opened.until(lambda: view.selected_message.text == "two\n\nwith more")
+        assert body(opened).count("bob has not read this yet") == 3
         assert not list((comm_home / "read").iterdir())
         mark_all_read(home, "bob")
-        await opened.until(
-            lambda: "Delivered, read" in opened.widget_text("#letter-head"), "its own session has read it"
-        )
+        await opened.until(lambda: "has not read" not in body(opened), "its own session has read it")
 
 
 @WAYS
@@ -108,17 +97,17 @@ async def test_opened_message_scrolls_and_one_step_back_returns_to_the_index(com
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 1)
-        reader = opened.app.screen.query_one("#letter-text", TextViewer)
+        reader = opened.app.screen.pane.view
         await (opened.pilot.press("enter") if way == "keys" else click_row(opened, 0, times=2))
         await opened.until(lambda: reader.has_focus)
         if way == "keys":
             await opened.pilot.press("pagedown")
         else:
-            await opened.pilot._post_mouse_events([MouseScrollDown], "#letter-text", offset=(3, 3))
-        await opened.until(lambda: reader.scroll_offset.y > 0)
+            await opened.pilot._post_mouse_events([MouseScrollDown], "#thread", offset=(3, 3))
+        await opened.until(lambda: "line 0" not in body(opened))
         await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: index(opened).has_focus)
-        assert isinstance(opened.app.screen, InboxScreen)
+        assert isinstance(opened.app.screen, MessagesScreen)
         await opened.trigger_action(way, "escape", "back")
         await opened.until(lambda: opened.app.screen is opened.nav)
 
@@ -127,18 +116,18 @@ async def test_wheel_over_the_index_scrolls_only_the_index_and_selects_nothing(
     comm_home: Path,
 ) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
-    mail_to(home, "bob", *(f"number {at}" for at in range(60)))
+    for at in range(60):
+        mail_to(home, "bob", f"number {at}", sender=f"agent{at}", age=100 * at)
     mark_all_read(home, "bob")
     async with joined_dashboard(comm_home) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: len(index(opened).line_keys) == 60)
         await opened.pilot.press("g")
-        await opened.until(lambda: body(opened) == "number 0")
+        await opened.until(lambda: page_texts(opened) == ["number 0"])
         nav_at = opened.lines.scroll_offset.y
-        await opened.pilot._post_mouse_events([MouseScrollDown], "#index", offset=(5, 3))
+        await opened.pilot._post_mouse_events([MouseScrollDown], "#threads", offset=(5, 3))
         await opened.until(lambda: index(opened).scroll_offset.y > 0)
-        assert (index(opened).selected_key, body(opened)) == ("1", "number 0")
-        assert opened.app.screen.query_one("#letter-text", TextViewer).scroll_offset.y == 0
+        assert page_texts(opened) == ["number 0"]
         assert opened.lines.scroll_offset.y == nav_at
 
 
@@ -146,96 +135,43 @@ async def test_wheel_over_the_index_scrolls_only_the_index_and_selects_nothing(
 
 
 @WAYS
-async def test_reply_quotes_the_original_and_is_filed(comm_home: Path, way: str) -> None:
+async def test_reply_is_filed_and_appears_below_the_message(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        mail_to(opened.home, ME, "which branch?")
+        mail_to(opened.home, ME, "which branch?", age=5)
         await open_mail(opened, ME)
         await opened.until(lambda: len(index(opened).line_keys) == 1)
         await opened.trigger_action(way, "r", "reply")
-        await wait_for_screen(opened, ComposeScreen)
         await opened.pilot.press(*"main")
-        await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
-        await wait_for_screen(opened, InboxScreen)
+        await opened.trigger_action(way, "ctrl+s", "send")
+        await opened.until(lambda: page_texts(opened) == ["which branch?", "main"])
         assert opened.widget_text("#message") == "Delivered to @anna"
-        (line,) = read_inbox(comm_home, "anna")
-        assert str(line["msg"]).endswith("> which branch?\n\nmain")
+        assert [(line["from"], line["msg"]) for line in read_inbox(comm_home, "anna")] == [(ME, "main")]
 
 
 @WAYS
-async def test_search_hit_opens_in_its_inbox_and_moves_no_cursor(comm_home: Path, way: str) -> None:
+async def test_search_sent_mail_and_all_conversations_each_lead_back(comm_home, way):
+    async def go(key, label, names):
+        await opened.trigger_action(way, key, label)
+        await opened.until(lambda: listed_names(opened) == names and not screen.listing.pending, str(names))
+        await opened.until(screen.pane.is_settled.is_set)
+
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
-    mail_to(home, "anna", "schema v3", sender="bob")
-    mail_to(home, "bob", "schema v4", "numbers")
+    mail_to(home, "anna", "schema v3", sender="bob", age=100)
+    mail_to(home, "anna", "numbers", sender=ME)
+    everything = ["○ You, anna", "○ anna, bob"]
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        await open_mail(opened, "bob")
-        await opened.trigger_action(way, "slash", "search")
-        await wait_for_screen(opened, MailSearchScreen)
-        await opened.pilot.press(*"schema from:bob")
-        await opened.until(lambda: len(index(opened).line_keys) == 1 and "1 found" in opened.widget_text("#mail-title"))
-        if way == "keys":
-            await opened.pilot.press("enter", "enter")
-        else:
-            await click_row(opened, 0, times=2)
-        await wait_for_screen(opened, InboxScreen)
-        await opened.until(lambda: body(opened) == "schema v3")
-        assert "Messages to anna" in opened.widget_text("#mail-title")
-        await opened.trigger_action(way, "escape", "back")
-        await wait_for_screen(opened, MailSearchScreen)
-        assert opened.app.screen.query_one("#search-words", Input).value == "schema from:bob"
-        await opened.trigger_action(way, "escape", "back")
-        await wait_for_screen(opened, InboxScreen)
+        screen = await open_mail(opened, "bob")
+        await go("t", "show all", everything)
+        assert page_texts(opened) == ["schema v3"]
+        await go("s", "sent", ["○ You → anna"])
+        await go("s", "sent", everything)
+        await go("slash", "search", [])
+        await opened.pilot.press(*"from:bob")
+        await opened.until(lambda: listed_names(opened) == ["○ bob → anna"])
+        await go("escape", "back", everything)
+        await go("m", "agent's inbox", ["○ anna, bob"])
         assert not list((comm_home / "read").iterdir())
-
-
-@WAYS
-async def test_opened_thread_shows_both_directions_and_leads_back(
-    comm_home: Path, way: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))  # however slowly this machine shows it
-    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
-    mail_to(home, ME, "from anna", sender="anna", age=30)
-    mail_to(home, "anna", "to anna", sender=ME, age=20)
-    mail_to(home, ME, "from bob", sender="bob", age=10)
-    async with joined_dashboard(comm_home, ROOMY) as opened:
-        await open_mail(opened, ME)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-        await opened.trigger_action(way, "t", "threads")
-        await wait_for_screen(opened, ThreadListScreen)
-        await opened.until(lambda: list(index(opened).line_keys) == ["bob", "anna"])
-        await (opened.pilot.press("G", "enter") if way == "keys" else click_row(opened, 1, times=2))
-        await wait_for_screen(opened, ThreadScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-
-        def heads() -> list[str]:
-            return [line[2:].split("  ")[0].strip() for line in visible_index_lines(opened)]
-
-        await opened.until(lambda: heads() == ["● anna", "○ → anna"])
-        await opened.trigger_action(way, "escape", "back")
-        await wait_for_screen(opened, ThreadListScreen)
-        await opened.trigger_action(way, "t", "threads")
-        await wait_for_screen(opened, InboxScreen)
-
-
-@WAYS
-async def test_sent_view_says_whether_each_recipient_has_read_the_message(comm_home: Path, way: str) -> None:
-    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
-    mail_to(home, "anna", "to anna", sender=ME, age=20)
-    mail_to(home, "bob", "to bob", sender=ME, age=10)
-    mark_all_read(home, "anna")
-    async with joined_dashboard(comm_home, ROOMY) as opened:
-        await open_mail(opened, ME)
-        await opened.trigger_action(way, "s", "sent")
-        await wait_for_screen(opened, SentMessagesScreen)
-        await opened.until(lambda: len(index(opened).line_keys) == 2)
-        assert [line[2] for line in visible_index_lines(opened)] == ["○", "✓"]
-        await (opened.pilot.press("G") if way == "keys" else click_row(opened, 1))
-        await opened.until(lambda: "Delivered, read" in opened.widget_text("#letter-head"))
-        assert body(opened) == "to anna"
-        await (opened.pilot.press("g") if way == "keys" else click_row(opened, 0))
-        await opened.until(lambda: "Delivered, not read yet" in opened.widget_text("#letter-head"))
-        await opened.trigger_action(way, "s", "sent")
-        await wait_for_screen(opened, InboxScreen)
 
 
 @WAYS
@@ -249,7 +185,7 @@ async def test_broadcast_from_the_mail_screen_asks_and_files_a_copy_for_each(com
         await (opened.pilot.press("ctrl+s") if way == "keys" else opened.pilot.click("#compose-send"))
         await wait_for_screen(opened, ConfirmDialog)
         await (opened.pilot.press("right", "enter") if way == "keys" else opened.pilot.click("#confirm-yes"))
-        await wait_for_screen(opened, InboxScreen)
+        await wait_for_screen(opened, MessagesScreen)
         assert opened.widget_text("#message") == "Delivered to 2 of 2 agents."
         assert [line["msg"] for handle in ("anna", "bob") for line in read_inbox(comm_home, handle)] == ["green"] * 2
 
@@ -263,12 +199,12 @@ async def test_compose_from_the_mail_screen_opens_a_new_message_and_returns(comm
         await wait_for_screen(opened, ComposeScreen)
         assert opened.app.screen.query_one("#compose-to", Input).value == "anna"
         await (opened.pilot.press("escape") if way == "keys" else opened.pilot.click("#compose-close"))
-        await wait_for_screen(opened, InboxScreen)
+        await wait_for_screen(opened, MessagesScreen)
         await opened.trigger_action(way, "u", "drafts")
         await wait_for_screen(opened, DraftsScreen)
         await opened.until(lambda: "No drafts" in opened.screen_text())
         await opened.trigger_action(way, "escape", "back")
-        await wait_for_screen(opened, InboxScreen)
+        await wait_for_screen(opened, MessagesScreen)
 
 
 # -- copying and the editor -------------------------------------------------------------------------------------------
@@ -292,9 +228,9 @@ async def test_copy_takes_the_part_selected_with_the_mouse(comm_home: Path) -> N
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
         await opened.until(lambda: "second line" in body(opened))
-        await opened.pilot.mouse_down("#letter-text", offset=(0, 1))
-        await opened.pilot.hover("#letter-text", offset=(5, 1))
-        await opened.pilot.mouse_up("#letter-text", offset=(5, 1))
+        await opened.pilot.mouse_down("#thread", offset=(3, 2))
+        await opened.pilot.hover("#thread", offset=(8, 2))
+        await opened.pilot.mouse_up("#thread", offset=(8, 2))
         await opened.pilot.press("ctrl+c")
         await opened.until(lambda: opened.app.clipboard == "second")
 
@@ -312,32 +248,22 @@ async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_leaves_no_
 
 
 @WAYS
-async def test_reload_reads_the_inbox_again(way: str) -> None:
-    client = FakeClient(fleet())
-    app = SotApp(client)
-    async with app.run_test(size=ROOMY) as pilot:
-        app.nav.select("Docs-box")
-        await pilot.press("m")
-        await pilot.pause()
-        await pilot.pause()
-        before = len([command for command in client.commands if isinstance(command, ReadInbox) and command.newest > 2])
-        if way == "keys":
-            await pilot.press("R")
-        else:
-            line = app.screen.query_one("#keys")
-            await pilot.click(line, offset=(str(line.render()).index(" refresh") + 2, 0))
-        await pilot.pause()
-        after = [command for command in client.commands if isinstance(command, ReadInbox) and command.newest > 2]
-        assert len(after) == before + 1
+async def test_reload_finds_mail_that_nobody_counts(comm_home, way):
+    home = put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
+        await open_mail(opened, "anna")
+        mail_to(home, "gone", "to an address that has left")
+        await opened.trigger_action(way, "R", "refresh")
+        await opened.until(lambda: listed_names(opened) == ["○ anna, @gone"])
 
 
 async def test_message_key_is_not_offered_without_a_message_and_says_so(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
         await open_mail(opened, "bob")
-        for key, label in (("enter", "open"), ("r", "reply"), ("y", "copy"), ("o", "editor")):
+        for key, label in (("enter", "read"), ("r", "reply"), ("y", "copy"), ("o", "editor")):
             opened.app.dashboard.last_outcome = None
             assert f" {label}  " not in opened.widget_text("#keys")
             await opened.pilot.press(key)
             await opened.until(lambda: opened.widget_text("#message") == "No message is selected")
-            assert isinstance(opened.app.screen, InboxScreen)
+            assert isinstance(opened.app.screen, MessagesScreen)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
+from textual.events import Key
 from textual.widgets import TextArea
 
 from sot_tui.base.clock import format_timestamp
@@ -74,6 +75,32 @@ def body(opened: OpenDashboard) -> str:
     if isinstance(screen, MessagesScreen):
         return screen.pane.view.visible_text
     return screen.query_one("#letter-text", TextViewer).text_wrapped_so_far
+
+
+def flat_body(opened):
+    return " ".join(body(opened).split())
+
+
+def page_texts(opened):
+    """Return the texts of the messages in sight."""
+    view = opened.app.screen.pane.view
+    return [view.page.messages[position].text for position in view.visible_range]
+
+
+def listed_names(opened):
+    """Return the first row of each listed conversation, without the cursor."""
+    return [" ".join(row[1:].split()) for row in visible_index_lines(opened)[::2]]
+
+
+def cursor_of(home, handle):
+    """Return how many lines the cursor of a handle has passed."""
+    return inbox.read_unread_batch(home, handle, manager="").start
+
+
+def type_ahead(opened, *keys):
+    """Send keys at once, without waiting for the screen in between."""
+    for key in keys:
+        opened.app.post_message(Key(key, key if len(key) == 1 else None))
 
 
 def compose_area(opened: OpenDashboard) -> TextArea:

@@ -1,0 +1,136 @@
+"""Replying below a conversation, answering by number, and stepping into an exchange between two agents."""
+
+import pytest
+
+from sot_tui.comm.questions import AgentToAgentQuestion
+from sot_tui.screens.mail.quoting import quote_message
+from sot_tui.screens.terminals import question as dialogs
+from tests.support.screens.fleets import inbox_message
+from tests.support.screens.mail_fixtures import IDLE, ME, STALE, body, compose_area, mail_to, open_mail, page_texts, read_inbox, type_ahead
+from tests.support.screens.real_engine import joined_dashboard, put_entries
+
+
+def received(comm_home, handle):
+    return [line["msg"] for line in read_inbox(comm_home, handle)]
+
+
+def ask(home, question_id, text):
+    mail_to(home, ME, AgentToAgentQuestion(question_id, "anna", ME, text, ("main", "next")).body, age=5)
+
+
+async def test_keys_typed_ahead_become_two_messages(comm_home, monkeypatch):
+    monkeypatch.setattr("sot_tui.screens.mail.screen._KEYS_WAIT_SECS", 60)
+    mail_to(put_entries(comm_home, anna=IDLE), ME, "hello", age=5)
+    async with joined_dashboard(comm_home) as opened:
+        type_ahead(opened, *"mrbq1", "ctrl+j", *"c", "up", "x", "enter", *"two", "enter", "enter")
+        await opened.until(lambda: opened.widget_text("#message") == "Not sent: the message is empty")
+        assert received(comm_home, "anna") == ["bxq1\nc", "two"]
+        await opened.pilot.press("escape")
+        assert opened.app.dashboard.drafts.list_unsent() == []
+
+
+async def test_reply_to_an_earlier_message_quotes_it(comm_home):
+    mail_to(put_entries(comm_home, anna=IDLE), ME, "which branch?\n\nmain or wt\x1b?", "never mind")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("enter", "k", "r")
+        await opened.until(lambda: opened.widget_text("#reply-note") == "In reply to: which branch?")
+        await opened.pilot.press(*"main", "enter")
+        await opened.until(lambda: received(comm_home, "anna"))
+        head, rest = received(comm_home, "anna")[0].split("\n", 1)
+        assert head.startswith("@anna wrote at 2")
+        assert rest == "> which branch?\n>\n> main or wt␛?\n\nmain"
+
+
+def test_quote_of_a_long_message_has_its_beginning_and_says_there_is_more():
+    text = "\n".join(f"line {at}" for at in range(50))
+    quote = quote_message(inbox_message(1, "anna", text, 10), ME).split("\n")
+    assert quote[1] == "> line 0"
+    assert quote[30:] == ["> line 29", "> […]", "", ""]
+
+
+async def test_user_steps_in_as_themselves_and_only_tab_changes_the_recipient(comm_home):
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
+    mail_to(home, "bob", "I will drop the column", age=50)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "bob")
+        await opened.pilot.press("r", *"no")
+        mail_to(home, "anna", "go ahead", sender="bob")
+        await opened.until(lambda: "go ahead" in body(opened))
+        assert "from You to anna" in opened.screen_text()
+        await opened.pilot.press("tab")
+        await opened.until(lambda: "from You to bob" in opened.screen_text())
+        await opened.pilot.press("enter")
+        await opened.until(lambda: "You, bob" in opened.widget_text("#thread-title") and page_texts(opened))
+        sent = read_inbox(comm_home, "bob")[-1]
+        assert (sent["from"], [sent["msg"]]) == (ME, page_texts(opened))
+        assert sent["msg"].startswith("@anna wrote to @bob at ")
+        assert sent["msg"].endswith("> I will drop the column\n\nno")
+        assert received(comm_home, "anna") == ["go ahead"]
+
+
+async def test_each_conversation_keeps_its_draft_over_a_restart(comm_home):
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE, carl=IDLE)
+    mail_to(home, "bob", "one")
+    mail_to(home, "bob", "two", sender="carl", age=100)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "bob")
+        await opened.pilot.press("r", "escape")
+        assert opened.app.dashboard.drafts.list_unsent() == []
+        type_ahead(opened, "r", "x", "escape", "j", "r", "y")
+        await opened.until(lambda: compose_area(opened).text == "y")
+    async with joined_dashboard(comm_home) as opened:
+        await opened.until(lambda: len(opened.app.dashboard.drafts.list_unsent()) == 2)
+        await open_mail(opened, "bob")
+        assert compose_area(opened).text == "x"
+        type_ahead(opened, "j", "r", "z", "enter")
+        await opened.until(lambda: received(comm_home, "carl"))
+        assert received(comm_home, "carl")[0].endswith(":\n> two\n\nyz")
+
+
+async def test_reply_that_is_not_delivered_says_why_and_can_be_sent_again(comm_home):
+    mail_to(put_entries(comm_home, anna=STALE), ME, "hello", age=5)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("r")
+        await opened.until(lambda: "is offline" in opened.widget_text("#reply-note"))
+        await opened.pilot.press(*"hi", "enter", "escape")
+        await opened.until(lambda: "Not delivered: FAILED -> @anna: no live" in opened.widget_text("#reply-note"))
+        put_entries(comm_home, anna=IDLE)
+        await opened.pilot.press("r", "enter")
+        await opened.until(lambda: page_texts(opened) == ["hello", "hi"] and not opened.widget_text("#reply-note"))
+
+
+@pytest.mark.parametrize("sender", ["no handle!", ME])
+async def test_reply_without_a_possible_recipient_says_why(comm_home, sender):
+    mail_to(put_entries(comm_home, anna=IDLE), ME, "hello", sender=sender)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("r")
+        await opened.until(lambda: opened.widget_text("#message") == "There is nobody here to reply to")
+
+
+async def test_number_answers_the_question_in_sight_once_it_could_be_read(comm_home, monkeypatch):
+    async def press(key, words):
+        await opened.pilot.press(key)
+        await opened.until(lambda: words in opened.widget_text("#message"), words)
+
+    home = put_entries(comm_home, anna=IDLE)
+    ask(home, "0000000a", "Build which?")
+    ask(home, "0000000b", "Release which?")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        assert "You owe an answer" in opened.widget_text("#thread-title")
+        assert "1 2 answer" in opened.widget_text("#keys")
+        assert body(opened).count("Press a number") == 1
+        monkeypatch.setattr(dialogs, "READ_SECS", 600)
+        await press("2", "only just appeared")
+        monkeypatch.setattr(dialogs, "READ_SECS", -600)
+        await press("3", "has no answer 3")
+        assert received(comm_home, "anna") == []
+        await opened.pilot.press("2")
+        await opened.until(lambda: "You answer" in body(opened) and body(opened).count("your answer") == 1)
+        await opened.pilot.press("r", *"both", "enter")
+        await opened.until(lambda: "owe" not in opened.widget_text("#thread-title"))
+        answers = [text.split("\n")[0] for text in received(comm_home, "anna")]
+        assert answers == ["[answer 0000000b 2] next", "[answer 0000000a] both"]
