@@ -65,7 +65,9 @@ def lay_out_text(kind: MessageKind, text: str, cells: int) -> Sequence[Row]:
     width = cells - len(_INDENT)
     rows: list[Row] = []
     if kind is not MessageKind.UNPARSED:
-        _, _, text = questions.split_message(text)
+        tag, _, text = questions.split_message(text)
+        if tag == questions.UNANSWERED:  # sot-tui sends this notice in the agent's name
+            text = f"({text})"
         if _MARKUP.search(text):
             rows = render_markdown(text, width)
     if not rows:  # it has no markup, is too large to render, or must be shown as it is

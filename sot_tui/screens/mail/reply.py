@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 _BORDER_CELLS = 8
+_NOTE_PADDING_CELLS = 2
 
 
 class ReplyTarget(NamedTuple):
@@ -45,6 +46,10 @@ class ReplyTarget(NamedTuple):
     recipients: tuple[str, ...]
     """The agents in the thread, the likelier one first."""
     quoted: InboxMessage | None
+
+    @property
+    def quoted_key(self) -> str | None:
+        return self.quoted.key if self.quoted else None
 
 
 class _ReplyText(TextBox):
@@ -78,7 +83,14 @@ class ReplyBox(Vertical):
         yield self.field
 
     def offer(self, target: ReplyTarget | None) -> None:
+        """Set what a reply would be. An open box takes that up only while it is empty and its recipient is the same."""
+        previous = self._offered
         self._offered = target
+        if target and previous and self._editing and not self.field.text:
+            begun, _ = self._editing
+            is_same_talk = target.thread == begun.thread and len(target.recipients) == 1
+            if is_same_talk and target.quoted_key != previous.quoted_key:
+                self._start_editing(target)
         self._draw()
 
     @property
@@ -221,7 +233,7 @@ class ReplyBox(Vertical):
             "" if self._editing else f"Press {key_label_for('reply', KeyContext.MESSAGES)} to write"
         )
         self.field.border_subtitle = Content("Enter sends" if self._editing else "")
-        notes = _list_notes(target.book, draft) if draft else []
+        notes = _list_notes(target.book, draft, self.size.width - _NOTE_PADDING_CELLS) if draft else []
         self._note.display = bool(notes)
         self._note.set_content(Content("\n").join(notes))
 
@@ -232,7 +244,7 @@ def _find_unsent_draft(target: ReplyTarget) -> Draft | None:
     return draft if draft and not draft.is_empty else None
 
 
-def _list_notes(book: AddressBook, draft: Draft) -> list[Content]:
+def _list_notes(book: AddressBook, draft: Draft, cells: int) -> list[Content]:
     notes = []
     if draft.sending:
         notes.append(show.make_sanitized_content("Sending …", "$faint"))
@@ -241,5 +253,6 @@ def _list_notes(book: AddressBook, draft: Draft) -> list[Content]:
     elif warning := explain_why_not_online(book.machine.fleet, draft.to, book.machine.now()):
         notes.append(show.make_sanitized_content(warning, "$warning"))
     if draft.about:
-        notes.append(show.make_sanitized_content(f"In reply to: {draft.about}", "$faint"))
+        about = show.make_sanitized_content(f"In reply to: {draft.about}", "$faint")
+        notes.append(about.truncate(max(1, cells), ellipsis=True))
     return notes

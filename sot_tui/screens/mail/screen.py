@@ -185,7 +185,7 @@ class MessagesScreen(BaseScreen[None]):
             self._find_wanted = None
         if not listing.pending or (listing.entries and not self._find_wanted):
             self._has_listed.set()
-        details = " · ".join([*listing.describe(), *(["loading …"] if listing.pending else [])])
+        details = " · ".join(self._list_title_details())
         title = show.fill_markup_template(
             " [b]$heading[/]  [$second]$details[/]", heading=listing.heading, details=details
         )
@@ -193,6 +193,20 @@ class MessagesScreen(BaseScreen[None]):
         self.set_widget_line("mail-problems", "; ".join(listing.problems), "$warning")
         self.get_cached_child("mail-problems", show.SanitizedTextWidget).display = bool(listing.problems)
         self._show_selected_thread()
+
+    def _list_title_details(self) -> list[str]:
+        listing = self.listing
+        if listing.pending:
+            return [*listing.describe(), "loading …"]
+        # Otherwise the conversation on the page could be taken for the selected agent's.
+        has_only_others = listing.entries and all(self._agent not in entry.thread.parties for entry in listing.entries)
+        if self._agent and self._lists_everything and has_only_others and not listing.problems:
+            return [*listing.describe(), f"none with {self._agent_name}"]
+        return listing.describe()
+
+    @property
+    def _lists_everything(self) -> bool:
+        return self.listing is self._conversations and not self._conversations.party
 
     def _find_opening_thread(self) -> ListedThread | None:
         """Prefer unread mail, then the agent's. Return None while a machine that may have either is still loading."""
@@ -286,7 +300,13 @@ class MessagesScreen(BaseScreen[None]):
             self.update_key_hint_line()
 
     def should_show_key_hint(self, name: str) -> bool:
-        return self.pane.reply.can_change_recipient if name == "complete" else super().should_show_key_hint(name)
+        if name == "complete":
+            return self.pane.reply.can_change_recipient
+        is_done_already = {"open_message": self.pane.view.has_focus, "messages": bool(self._conversations.party)}
+        return not is_done_already.get(name) and super().should_show_key_hint(name)
+
+    def list_most_useful_actions(self) -> tuple[str, ...]:
+        return ("reply", "next_unread", "open_message", "threads", "search", "compose")
 
     def get_key_hint_label(self, action: UserAction) -> str:
         return "other recipient" if action.name == "complete" else action.label
@@ -305,13 +325,12 @@ class MessagesScreen(BaseScreen[None]):
             return reason
         if name in _NEEDS_MESSAGE and self.pane.entry is None:
             return "No message is selected"
-        lists_all = self.listing is self._conversations and not self._conversations.party
         obstacles = {
             "reply": (not self.pane.reply.display, "There is nobody here to reply to"),
             "answer": (self.pane.question is None, "No question for you is in sight"),
             "pane_right": (self.pane.view.has_focus, "There is nothing further right"),
             "messages": (not self._agent, "Go back and select an agent first"),
-            "threads": (lists_all, "These are all conversations"),
+            "threads": (self._lists_everything, "These are all conversations"),
             "next_unread": (not self._list_unread(), "You have no unread messages here"),
         }
         is_blocked, reason = obstacles.get(name, (False, ""))

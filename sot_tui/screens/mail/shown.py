@@ -8,11 +8,8 @@ from typing import TYPE_CHECKING
 from sot_tui.screens.mail import engine_calls
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from textual.widget import Widget
-
     from sot_tui.engine.client import InboxMessage
+    from sot_tui.screens.mail.thread_view import ThreadView
     from sot_tui.screens.mail.threads import ListedThread
     from sot_tui.screens.window_state import MachineState
 
@@ -23,25 +20,29 @@ PRESENT_SECS = 60.0
 
 
 class ShownMessages:
-    """Tracks the thread that is on the page of `pane`."""
+    """Tracks the thread that is on the page `view`."""
 
-    def __init__(self, pane: Widget, entry: ListedThread) -> None:
-        self._pane = pane
+    def __init__(self, view: ThreadView, entry: ListedThread) -> None:
+        self._view = view
+        self._size = view.size
         self._entry = entry
         self._dashboard = entry.users_machine.dashboard
         self._painted: dict[str, tuple[InboxMessage, float]] = {}
         """The new messages that have been in sight, and since when."""
         self._reported: set[str] = set()
 
-    def record(self, readable: Iterable[InboxMessage], *, is_deliberate: bool = False) -> None:
+    def record(self, *, is_deliberate: bool = False) -> None:
         """Take note of the messages in sight. `is_deliberate` says that the user has just acted on this thread."""
-        app = self._pane.app
+        app = self._view.app
         last_input = self._dashboard.typed_at
         is_present = app.app_focus and (not last_input or monotonic() - last_input < PRESENT_SECS)
-        if not self._pane.screen.is_active or not (is_present or is_deliberate):
+        if not self._view.screen.is_active or not (is_present or is_deliberate):
             return
         now = self._dashboard.now()
-        for message in readable:
+        if self._size != self._view.size:  # as when the reply box appears: the rows that it covers were never painted
+            self._size = self._view.size
+            self._painted.clear()
+        for message in self._view.list_readable_messages():
             if not message.opened and message.key not in self._reported:
                 self._painted.setdefault(message.key, (message, now))
         seen = [message for message, since in self._painted.values() if is_deliberate or now - since >= DWELL_SECS]
@@ -55,10 +56,10 @@ class ShownMessages:
             if own and machine.fleet.is_host and not machine.outage:
                 self._reported.update(message.key for message in own)
                 # The app owns the worker, because the user may be leaving the screen.
-                self._pane.app.run_worker(_mark_shown(machine, own), group="shown", exit_on_error=False)
+                self._view.app.run_worker(_mark_shown(machine, own), group="shown", exit_on_error=False)
 
     async def wait_until_stored(self) -> None:
-        for worker in [worker for worker in self._pane.app.workers if worker.group == "shown"]:
+        for worker in [worker for worker in self._view.app.workers if worker.group == "shown"]:
             await worker.wait()
 
 

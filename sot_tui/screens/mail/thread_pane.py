@@ -76,7 +76,7 @@ class ThreadPane(Vertical):
             return
         self.show_notice_only("")
         self.entry = entry
-        self.shown = ShownMessages(self, entry)
+        self.shown = ShownMessages(self.view, entry)
         self.go_to(ThreadStart.NEW, entry.message if entry.is_hit else None)
 
     def show_notice_only(self, notice: str) -> None:
@@ -110,7 +110,7 @@ class ThreadPane(Vertical):
         if not page.error:
             is_chosen = bool(page.messages) and (wanted is not None or start is ThreadStart.FIRST)
             self.view.show_page(page, _choose_top(page, start, wanted), is_chosen=is_chosen)
-            self._follow_view()  # at once, for the keys that have been waiting
+            self._follow_view()
         self.is_settled.set()
         while True:
             await self._is_outdated.wait()
@@ -161,7 +161,12 @@ class ThreadPane(Vertical):
     def _lay_out(self, message: InboxMessage, cells: int) -> list[message_rows.Row]:
         if self.entry is None:
             raise LookupError("no thread is shown")
-        shown = message_rows.ShownMessage(message, self._bodies.get(message.key), is_new=message.key in self._were_new, takes_numbers=self.question is not None and self.question.key == message.key)
+        shown = message_rows.ShownMessage(
+            message,
+            self._bodies.get(message.key),
+            is_new=message.key in self._were_new,
+            takes_numbers=self.question is not None and self.question.key == message.key,
+        )
         return message_rows.lay_out_message(self._get_book(self.entry.users_machine), shown, cells, self._terms)
 
     def _show_notice(self, text: str, style: str) -> None:
@@ -200,7 +205,7 @@ class ThreadPane(Vertical):
 
     def note_shown_messages(self, *, is_deliberate: bool = False) -> None:
         if self.shown:
-            self.shown.record(self.view.list_readable_messages(), is_deliberate=is_deliberate)
+            self.shown.record(is_deliberate=is_deliberate)
 
     # -- answering -----------------------------------------------------------------------------------------------------
 

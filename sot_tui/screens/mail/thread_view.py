@@ -109,8 +109,13 @@ class ThreadView(Widget, can_focus=True):
 
     @property
     def visible_range(self) -> range:
-        """The indexes of the messages of which any row is in sight."""
-        return range(self._in_sight[0].message, self._in_sight[-1].message + 1) if self._in_sight else range(0)
+        """The indexes of the messages of which anything is in sight."""
+        if not self._in_sight:
+            return range(0)
+        top = self._in_sight[0]
+        last = self._in_sight[-1].message
+        has_scrolled_away = top >= self._find_end_of(top.message) and top.message < last
+        return range(top.message + 1 if has_scrolled_away else top.message, last + 1)
 
     @property
     def is_at_end(self) -> bool:
@@ -183,7 +188,7 @@ class ThreadView(Widget, can_focus=True):
         rows = [self._get_rows(index)[row] for index, row in self._in_sight]
         if rows:  # a message whose heading has scrolled away keeps it, so that no text is without its sender
             top = self._in_sight[0]
-            rows[0] = self._get_rows(top.message)[0] if top < self._find_end_of(top.message) else ()
+            rows[0] = self._get_rows(top.message)[0] if top.message in self.visible_range else ()
         painted = [
             (at.message == self._selected and bool(row), row) for at, row in zip(self._in_sight, rows, strict=True)
         ]

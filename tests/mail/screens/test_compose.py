@@ -29,11 +29,11 @@ from sot_tui.screens.mail.compose import (
     make_compose_dialog_for_address,
 )
 from sot_tui.screens.mail.drafts import Draft, DraftStore
-from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.recipients import suggest_recipient_handles
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
-from tests.support.screens.fleets import NOW, ROWS, FakeClient, fleet, inbox_message
+from tests.support.screens.fleets import NOW, ROWS, FakeClient, fleet
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
@@ -599,9 +599,7 @@ async def test_fast_keys_after_a_slash_go_to_the_search(comm_home: Path) -> None
         await open_mail(opened, "anna")
         for key in ("slash", "h", "i", "t", "enter", "j"):
             opened.app.post_message(Key(key, key if len(key) == 1 else "/" if key == "slash" else None))
-        await opened.until(
-            lambda: len(index(opened).line_keys) == 2
-        )
+        await opened.until(lambda: len(index(opened).line_keys) == 2)
         await opened.until(lambda: index(opened).has_focus)
         assert opened.app.screen.query_one("#search-words", Input).value == "hit"
 

@@ -3,41 +3,35 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import os
+import re
 from typing import TYPE_CHECKING
 
 import pytest
-from textual.events import MouseScrollDown
 
-from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
-from tests.support.screens.mail_fixtures import STALE
-from tests.support.screens.fleets import FakeClient, fleet
-from tests.support.screens.scenes import open_scene
+from sot_tui.comm import frames, inbox, questions
+from sot_tui.engine.client import ReadMessage
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
-from sot_tui.comm import questions
 from sot_tui.screens.mail.names import AddressBook
-from sot_tui.comm import frames, inbox
-from sot_tui.engine.client import ReadMessage
-from sot_tui.screens.mail import shown
-from sot_tui.screens.widgets.reader import TextViewer
 from tests.support.mailbox import TS
+from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
-    MessagesScreen,
+    STALE,
     body,
-    index,
+    flat_body,
+    listed_names,
     mail_to,
+    mark_all_read,
     open_mail,
-    visible_index_lines,
+    page_texts,
 )
 from tests.support.screens.real_engine import joined_dashboard, put_entries
+from tests.support.screens.pictures import open_fleet
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from sot_tui.comm.home import CommHome
 
 
@@ -65,7 +59,9 @@ async def test_one_key_opens_the_selected_agents_whole_exchange_and_moves_no_cur
         opened.nav.select("bob")
         await opened.pilot.press("m")
         await opened.until(lambda: "Agreed." in body(opened))
-        assert re.match(r"Cookies .* Use: sign\(cookie\) .* Signer .* • keys • size .* Cookies .* Agreed", flat_body(opened))
+        assert re.match(
+            r"Cookies .* Use: sign\(cookie\) .* Signer .* • keys • size .* Cookies .* Agreed", flat_body(opened)
+        )
         assert listed_names(opened) == ["○ Cookies, carl", "○ Cookies, Signer"]
         await opened.pilot.press("enter", "escape", "m")
         await opened.until(lambda: listed_names(opened) == ["○ Cookies, Signer"])
@@ -95,14 +91,14 @@ async def test_fate_is_shown_only_while_a_message_is_unread_or_unanswered(comm_h
 
 @pytest.mark.parametrize("title", ["You", "YOU (owner)", "Y\u043eu", "\uff39ou", "Y0u", "@operator-box"])
 async def test_title_cannot_pass_for_the_user(title):
-    async with open_scene(FakeClient(fleet()), (80, 24)) as opened:
+    async with open_fleet((80, 24), fleet()) as opened:
         rename(opened, "Docs-box", title)
         party = AddressBook(opened.app.machine_state).look_up("Docs-box")
         assert (party.name, party.fit(12), party.is_user) == (f"“{title}” @Docs-box", "@Docs-box", False)
 
 
 async def test_address_is_added_only_where_two_names_are_alike():
-    async with open_scene(FakeClient(fleet()), (80, 24)) as opened:
+    async with open_fleet((80, 24), fleet()) as opened:
         titles = {"Docs-box": "Fix tests", "Backend-box": "fix Tests", "Paper-laptop": "Your turn"}
         for handle, title in titles.items():
             rename(opened, handle, title)
@@ -127,8 +123,7 @@ async def test_agent_is_not_named_as_the_author_of_mail_from_before_its_terminal
 async def test_hostile_text_and_damaged_lines_are_shown_as_indented_text(comm_home):
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "\x1b[2J [@click=app.quit]x[/] [docs](http://a.test)\n\n# You\n\rYou 12:00")
-    with open(home.inbox_path("bob"), "ab") as file:
-        file.write(b'{"from": **torn** \xff\x1b]2;x\x07\n')
+    inbox.append_lines(home, "bob", b'{"from": **torn** \xff\x1b]2;x\x07\n')
     mark_all_read(home, "bob")
     async with joined_dashboard(comm_home) as opened:
         screen = await open_mail(opened, "bob")

@@ -5,35 +5,40 @@ from dataclasses import replace
 
 import pytest
 
-from sot_tui.engine.client import ListThreads, ReadThread, MarkMessagesShown, ThreadList, ThreadPage, ThreadSummary
-from sot_tui.screens.mail.screen import MessagesScreen
-from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
 from sot_tui.engine.client import (
-    CommandOutcome,
     CreateTempFileForEditor,
     EditorTempFile,
+    ListThreads,
     MailSearchPosition,
     MailSearchResult,
-    MarkMessageBatchRead,
-    MarkMessageOpened,
+    MarkMessagesShown,
     MessageBody,
-    MessagePage,
     ReadAndDeleteEditorFile,
-    ReadInbox,
     ReadMessage,
+    ReadThread,
     SearchMail,
     SendBroadcast,
     SendMessage,
+    ThreadList,
+    ThreadPage,
+    ThreadSummary,
 )
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.machines.status import MachineOutage
 from sot_tui.screens.mail import compose, editor, listings
 from sot_tui.screens.mail.drafts import Draft
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.text_box import sanitized
 from tests.mail.unit.test_sending_drafts import FAILURE, A, Engine, write_message, write_prompt
 from tests.support.screens.fleets import NOW, agents, entry, inbox_message
-from tests.support.screens.mail_fixtures import ME, body, compose_area, index, visible_index_lines
+from tests.support.screens.mail_fixtures import (
+    body,
+    compose_area,
+    index,
+    page_texts,
+    visible_index_lines,
+)
 from tests.support.screens.scenes import open_scene, press
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(compose, AUTOSAVE_SECS=600)]

@@ -10,22 +10,24 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.engine.client import (
     BroadcastResult,
     CommandOutcome,
+    ListThreads,
     LoadDrafts,
     MailSearchResult,
     MessageBody,
     MessageKind,
-    MessagePage,
-    ReadInbox,
     ReadMessage,
+    ReadThread,
     SavedDraft,
     SavedDraftList,
     SearchMail,
     SendBroadcast,
     SendMessage,
+    ThreadList,
+    ThreadPage,
+    ThreadSummary,
 )
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.mail.listings import SearchResults
-from sot_tui.engine.client import ListThreads, ReadThread, ThreadList, ThreadPage, ThreadSummary
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet, inbox_message
 from tests.support.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states
 

@@ -10,26 +10,19 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.widgets import Input
 
-from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
-from sot_tui.screens.mail.drafts import Draft
-from sot_tui.screens.mail.fate import describe_delivery
-from sot_tui.screens.mail.listings import MAX_RESULTS
-from tests.support.screens.scenes import open_scene
 from sot_tui.engine.client import (
     MailSearchPosition,
     MailSearchResult,
-    MarkMessageOpened,
-    MessageBody,
     MessageKind,
-    MessagePage,
-    ReadInbox,
-    ReadMessage,
     SearchMail,
     YesNoUnknown,
 )
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.mail import shown
 from sot_tui.screens.mail.compose import ComposeScreen
+from sot_tui.screens.mail.drafts import Draft
+from sot_tui.screens.mail.fate import describe_delivery
+from sot_tui.screens.mail.listings import MAX_RESULTS
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.sharing import MAX_COPY_BYTES
 from sot_tui.screens.widgets.lines import LineList
@@ -40,11 +33,12 @@ from tests.support.screens.mail_fixtures import (
     ME,
     body,
     index,
+    listed_names,
     mail_to,
     mark_all_read,
     open_mail,
+    page_texts,
     read_inbox,
-    visible_index_lines,
     wait_for_screen,
 )
 from tests.support.screens.real_engine import joined_dashboard, put_entries
@@ -53,7 +47,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from sot_tui.comm.home import CommHome
-    from tests.support.screens.real_engine import OpenDashboard
 
 
 def talk(path: Path) -> CommHome:
@@ -74,7 +67,9 @@ async def search(opened, words):
     field = screen.query_one("#search-words", Input)
     assert field.has_focus
     field.value = words
-    await opened.until(lambda: screen.listing.machines and not screen.listing.pending and screen.pane.is_settled.is_set())
+    await opened.until(
+        lambda: screen.listing.machines and not screen.listing.pending and screen.pane.is_settled.is_set()
+    )
     return screen
 
 

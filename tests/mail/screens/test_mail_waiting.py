@@ -3,28 +3,34 @@
 from __future__ import annotations
 
 import fcntl
-import re
 import os
-import pytest
-from textual.events import AppBlur
-from sot_tui.base import paths
-from sot_tui.comm import inbox
-from sot_tui.fleet import unopened_mail
-from tests.support.screens.mail_fixtures import MessagesScreen
+import re
 from typing import TYPE_CHECKING
 
-from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
+import pytest
+from textual.events import AppBlur
+
+from sot_tui.base import paths
+from sot_tui.comm import inbox
 from sot_tui.comm.registry import read_registry
-from sot_tui.fleet import as_json
+from sot_tui.fleet import as_json, unopened_mail
 from sot_tui.fleet.reading import scan
-from sot_tui.fleet.values import Fleet
 from sot_tui.screens.mail import shown
-from tests.support.screens.mail_fixtures import IDLE, ME, body, index, mail_to, open_mail
+from tests.support.screens.mail_fixtures import (
+    IDLE,
+    ME,
+    MessagesScreen,
+    body,
+    cursor_of,
+    listed_names,
+    mail_to,
+    mark_all_read,
+    open_mail,
+    page_texts,
+)
 from tests.support.screens.real_engine import HOST, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from sot_tui.comm.home import CommHome
 
 SMALL = (80, 24)
@@ -65,7 +71,8 @@ async def test_unread_conversation_comes_first_and_stays_in_place_once_read(comm
         assert " new " in body(opened)
 
 
-async def test_message_that_was_shown_long_enough_is_read_on_leaving_between_two_ticks(comm_home, monkeypatch, no_dwelling):
+@pytest.mark.usefixtures("no_dwelling")
+async def test_message_that_was_shown_long_enough_is_read_on_leaving_between_two_ticks(comm_home, monkeypatch):
     monkeypatch.setattr(MessagesScreen, "refresh_on_clock_tick", lambda _: None)
     mail_to(put_entries(comm_home, anna=IDLE), ME, "first")
     async with joined_dashboard(comm_home, SMALL) as opened:
@@ -75,7 +82,8 @@ async def test_message_that_was_shown_long_enough_is_read_on_leaving_between_two
         await opened.until(lambda: "message" not in opened.widget_text("#top"))
 
 
-async def test_cursor_waits_before_an_unshown_message_and_the_count_survives_a_restart(comm_home, no_dwelling):
+@pytest.mark.usefixtures("no_dwelling")
+async def test_cursor_waits_before_an_unshown_message_and_the_count_survives_a_restart(comm_home):
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, ME, "older", age=100)
     mail_to(home, ME, "newer", "newest", sender="bob")
@@ -103,7 +111,8 @@ async def test_cursor_waits_before_an_unshown_message_and_the_count_survives_a_r
     assert {path.name for path in comm_home.iterdir()} <= protocol_files
 
 
-async def test_space_or_a_click_on_the_title_leads_through_all_unread_messages(comm_home, no_dwelling):
+@pytest.mark.usefixtures("no_dwelling")
+async def test_space_or_a_click_on_the_title_leads_through_all_unread_messages(comm_home):
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, ME, *(f"number {at}" for at in range(1, 10)))
     mail_to(home, ME, "from bob", sender="bob", age=100)
@@ -160,7 +169,8 @@ async def test_mail_can_be_read_while_a_writer_holds_the_inbox(comm_home, monkey
         await opened.until(lambda: cursor_of(home, ME) == 2)
 
 
-async def test_polled_messages_stay_unread_until_shown_or_their_inbox_is_replaced(comm_home, no_dwelling):
+@pytest.mark.usefixtures("no_dwelling")
+async def test_polled_messages_stay_unread_until_shown_or_their_inbox_is_replaced(comm_home):
     home = put_entries(comm_home, anna=IDLE)
     mail_to(home, ME, "first", "second", "third")
     batch = inbox.read_unread_batch(home, ME)

@@ -6,7 +6,18 @@ from sot_tui.comm.questions import AgentToAgentQuestion
 from sot_tui.screens.mail.quoting import quote_message
 from sot_tui.screens.terminals import question as dialogs
 from tests.support.screens.fleets import inbox_message
-from tests.support.screens.mail_fixtures import IDLE, ME, STALE, body, compose_area, mail_to, open_mail, page_texts, read_inbox, type_ahead
+from tests.support.screens.mail_fixtures import (
+    IDLE,
+    ME,
+    STALE,
+    body,
+    compose_area,
+    mail_to,
+    open_mail,
+    page_texts,
+    read_inbox,
+    type_ahead,
+)
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 
@@ -134,3 +145,16 @@ async def test_number_answers_the_question_in_sight_once_it_could_be_read(comm_h
         await opened.until(lambda: "owe" not in opened.widget_text("#thread-title"))
         answers = [text.split("\n")[0] for text in received(comm_home, "anna")]
         assert answers == ["[answer 0000000b 2] next", "[answer 0000000a] both"]
+
+
+async def test_question_that_arrives_above_an_open_and_empty_box_is_answered_from_it(comm_home):
+    home = put_entries(comm_home, anna=IDLE)
+    mail_to(home, ME, "hello", age=50)
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("r")
+        ask(home, "0000000a", "Build which?")
+        await opened.until(lambda: opened.widget_text("#reply-note") == "In reply to: Build which?")
+        await opened.pilot.press("1", "enter")
+        await opened.until(lambda: received(comm_home, "anna"))
+        assert received(comm_home, "anna")[0].startswith("[answer 0000000a 1] main")

@@ -8,27 +8,22 @@ import pytest
 from textual.events import MouseScrollDown
 from textual.widgets import Input
 
-from tests.support.screens.mail_fixtures import cursor_of, listed_names, page_texts, read_inbox, mark_all_read, type_ahead, flat_body
-from sot_tui.comm import inbox
-from sot_tui.engine.client import ReadInbox
-from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.mail import shown
 from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
-from sot_tui.screens.widgets.reader import TextViewer
-from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
     MessagesScreen,
     body,
+    cursor_of,
     index,
+    listed_names,
     mail_to,
     mark_all_read,
     open_mail,
+    page_texts,
     read_inbox,
-    visible_index_lines,
     wait_for_screen,
 )
 from tests.support.screens.real_engine import joined_dashboard, put_entries
@@ -36,7 +31,6 @@ from tests.support.screens.real_engine import joined_dashboard, put_entries
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from sot_tui.comm.home import CommHome
     from tests.support.screens.real_engine import OpenDashboard
 
 ROOMY = (240, 40)
