@@ -33,6 +33,8 @@ class ShownMessages:
 
     def record(self, *, is_deliberate: bool = False) -> None:
         """Take note of the messages in sight. `is_deliberate` says that the user has just acted on this thread."""
+        if not self._view.is_attached:
+            return
         app = self._view.app
         last_input = self._dashboard.typed_at
         is_present = app.app_focus and (not last_input or monotonic() - last_input < PRESENT_SECS)

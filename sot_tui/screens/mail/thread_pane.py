@@ -175,6 +175,8 @@ class ThreadPane(Vertical):
 
     @on(ThreadView.Moved)
     def _follow_view(self) -> None:
+        if not self.reply.field.is_attached:  # the screen is closing
+            return
         entry = self.entry
         if entry is None:
             self._title.set_content(Content(""))

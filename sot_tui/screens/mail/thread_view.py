@@ -178,6 +178,8 @@ class ThreadView(Widget, can_focus=True):
         return min(position, self._find_end_of(last)) if index == last else position
 
     def _place_rows(self) -> None:
+        if not self.is_attached:  # the dashboard is closing
+            return
         height = self.size.height
         self._in_sight = []
         if self.page.messages and height:

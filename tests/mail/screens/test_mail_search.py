@@ -81,7 +81,7 @@ async def test_search_lists_hits_from_every_inbox_newest_first(comm_home, monkey
         screen = await search(opened, "SCHEMA")
         assert listed_names(opened) == ["○ @carl → @ghost", "○ You to all", "anna → You", "○ You → anna", "anna → You"]
         assert "5 found" in opened.widget_text("#mail-title")
-        assert [segment.text for segment in screen.pane.view.render_line(1) if segment.style.reverse] == ["schema"]
+        assert [segment.text for segment in screen.pane.view.render_line(1) if segment.style.bold] == ["schema"]
         assert not list((comm_home / "read").iterdir()), "nothing was moved"
 
 
