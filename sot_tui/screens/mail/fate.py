@@ -67,7 +67,7 @@ def explain_why_unread(book: AddressBook, address: str) -> str:
     failure = notice_policy.find_stalled_mail(fleet, agent, now) or explanation.find_mail_notice_failure(fleet, agent)
     if failure:
         return failure.reason
-    return "" if notice_policy.does_new_mail_start_turn(agent) else "it has not checked its messages"
+    return "" if notice_policy.does_new_mail_start_turn(agent) else "a message does not wake it"
 
 
 def describe_delivery(message: InboxMessage) -> str:

@@ -15,7 +15,7 @@ from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.screens.mail.names import AddressBook
 from tests.support.mailbox import TS
-from tests.support.screens.fleets import FakeClient, fleet
+from tests.support.screens.fleets import fleet
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
@@ -28,8 +28,8 @@ from tests.support.screens.mail_fixtures import (
     open_mail,
     page_texts,
 )
-from tests.support.screens.real_engine import joined_dashboard, put_entries
 from tests.support.screens.pictures import open_fleet
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
