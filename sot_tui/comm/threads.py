@@ -5,8 +5,10 @@ The user reads a thread as a "conversation". The code keeps that word for an age
 
 from __future__ import annotations
 
-from collections import deque
+from bisect import bisect_left
+from collections import defaultdict, deque
 from enum import Enum
+from operator import itemgetter
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -85,16 +87,18 @@ def interleave(one: Iterable[T], other: Iterable[T], sent_at: Callable[[T], floa
 def group_broadcast_copies(copies: Iterable[T], describe: Callable[[T], BroadcastCopy]) -> list[dict[str, T]]:
     """Return each broadcast's copies by inbox, the oldest broadcast first."""
     broadcasts: list[dict[str, T]] = []
-    recent: dict[Hashable, list[tuple[float, dict[str, T]]]] = {}
+    by_content: defaultdict[Hashable, list[tuple[float, dict[str, T]]]] = defaultdict(list)
+    next_positions: dict[tuple[Hashable, str], int] = {}
     for copy in sorted(copies, key=lambda copy: describe(copy).sent_at):
         content, sent_at, inbox = describe(copy)
         # Copies share no id. The same text is another broadcast if it is much later, or if the inbox has it already.
-        alike = [(since, group) for since, group in recent.get(content, ()) if sent_at - since <= BROADCAST_WINDOW_SECS]
-        group = next((group for _, group in alike if inbox not in group), None)
-        if group is None:
-            group = {}
-            alike.append((sent_at, group))
-            broadcasts.append(group)
+        alike = by_content[content]
+        first_recent = bisect_left(alike, sent_at - BROADCAST_WINDOW_SECS, key=itemgetter(0))
+        position = max(first_recent, next_positions.get((content, inbox), 0))
+        if position == len(alike):
+            broadcasts.append({})
+            alike.append((sent_at, broadcasts[-1]))
+        _, group = alike[position]
         group[inbox] = copy
-        recent[content] = alike
+        next_positions[content, inbox] = position + 1
     return broadcasts

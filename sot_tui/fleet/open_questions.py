@@ -33,20 +33,30 @@ def complete_user_summary(
     `listed` has the addresses in the agent list. A question from a sender outside that list also counts as a new
     message.
     """
+    polled = {item.line for item in unopened_messages}
+    # A poll that could not save the cursor leaves its messages both unread and waiting. They count once.
+    marks = {*opened, *(opened_mail.OpenedMark(operator, item.line, item.mark) for item in unopened_messages)}
     try:
         asked = questions.read_questions(home, operator).values()
         answered = questions.read_replied_question_ids(home, operator)
+        needs = list_lines_shown_as_needs(asked, answered, listed)
+        unread_needs = needs & {item.line for item in asked if not item.read and item.line <= mail.total}
+        ahead = opened_mail.find_read_ahead(home, operator, marks if mail.unread else (), unread_needs)
     except UnreadableError as error:
         return mail._replace(count_status=MailCountStatus.FAULT, error=mail.error or error.message)
-    unopened = {item.line for item in unopened_messages}
-    new = (item for item in asked if item.line in unopened or (not item.read and item.line <= mail.total))
-    ahead = opened_mail.find_read_ahead(home, operator, opened)
-    if ahead.lines:
-        mail = mail._replace(oldest=ahead.oldest_left)
+    unread_not_news = ahead.lines | unread_needs
+    # `oldest` stays the protocol's oldest unread message, which `--json` prints.
+    if unread_not_news and not mail.waiting:
+        mail = mail._replace(waiting_since=ahead.oldest_left)
     return mail._replace(
         questions=tuple(convert_mailed_question_to_request(item) for item in asked if item.id not in answered),
-        not_news=len(ahead.lines | list_lines_shown_as_needs(new, answered, listed)),
+        not_news=len(unread_not_news) + len(needs & polled),
     )
+
+
+def list_answered_lines(asked: Iterable[questions.AgentToAgentQuestion], answered: Container[str]) -> set[int]:
+    """Return the lines of the answered questions. They count as shown, wherever the user has answered them."""
+    return {question.line for question in asked if question.id in answered}
 
 
 def list_lines_shown_as_needs(

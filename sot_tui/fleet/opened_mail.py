@@ -8,9 +8,12 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
+from contextlib import suppress
 
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.comm import cursor, frames, inbox
+from sot_tui.comm import cursor, frames, inbox, names
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -26,6 +29,10 @@ class OpenedMark(NamedTuple):
     inbox: str
     line: int
     checksum: str
+
+    @property
+    def is_well_formed(self) -> bool:
+        return bool(re.fullmatch(rf"[!-~]{{1,255}} \d{{1,{_MAX_LINE_DIGITS}}} [!-~]{{1,40}}\n", self.format()))
 
     def format(self) -> str:
         return f"{self.inbox} {self.line} {self.checksum}\n"
@@ -71,18 +78,40 @@ def read_marks(home: CommHome, own_state: str) -> set[OpenedMark]:
     return set(parse_marks(read_marks_file(home, user_mail_folder(home, own_state))))
 
 
-def find_read_ahead(home: CommHome, handle: str, marks: Collection[OpenedMark]) -> ReadAhead:
+def find_read_ahead(home: CommHome, handle: str, marks: Collection[OpenedMark], ignored: Collection[int]) -> ReadAhead:
+    """Find the unread messages that have one of the marks. Raises UnreadableError.
+
+    The lines in `ignored` are not taken for the oldest.
+    """
     marked_lines = {mark.line for mark in marks if mark.inbox == handle}
-    # No lock is needed: a line that is cut back again has no mark.
-    batch = inbox.read_unread_batch(home, handle, manager="") if marked_lines else None
-    if not isinstance(batch, inbox.UnreadMessageBatch):
+    if not (marked_lines or ignored):
         return ReadAhead()
+    batch = _read_beyond_cursor(home, handle)
     opened = set()
     oldest_left = None
     for number, line in enumerate(batch.lines, batch.start + 1):
         if number in marked_lines and OpenedMark(handle, number, cursor.compute_line_checksum(line)) in marks:
             if frames.is_message_addressed_to(line, handle):
                 opened.add(number)
-        elif oldest_left is None and frames.is_message_addressed_to(line, handle):
+        elif oldest_left is None and number not in ignored and frames.is_message_addressed_to(line, handle):
             oldest_left = frames.parse_inbox_line(line)
     return ReadAhead(frozenset(opened), oldest_left.ts if oldest_left else "")
+
+
+def select_dispensable(home: CommHome, marks: Collection[OpenedMark]) -> set[OpenedMark]:
+    """Return those of the marks without which no message would count as new again."""
+    dispensable = set(marks)
+    for handle in filter(names.is_file_safe_handle, {mark.inbox for mark in marks}):
+        needed = {mark for mark in marks if mark.inbox == handle}
+        with suppress(UnreadableError):  # then any of them may be needed
+            batch = _read_beyond_cursor(home, handle)
+            needed = {mark for mark in needed if batch.start < mark.line <= batch.total}
+        dispensable -= needed
+    return dispensable
+
+
+def _read_beyond_cursor(home: CommHome, handle: str) -> inbox.UnreadMessageBatch:
+    batch = inbox.read_unread_batch(home, handle, manager="")  # no lock: a line that is cut back again has no mark
+    if not isinstance(batch, inbox.UnreadMessageBatch):
+        raise UnreadableError(f"the inbox of @{handle} could not be read")
+    return batch

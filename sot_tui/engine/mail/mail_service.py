@@ -11,8 +11,10 @@ text is included.
 from __future__ import annotations
 
 import os
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base.errors import UnreadableError
 from sot_tui.base.text import sanitize_lines
 from sot_tui.caller import identity, routes
 from sot_tui.comm import cursor, frames, inbox, inbox_pages, names, registry
@@ -44,6 +46,8 @@ if TYPE_CHECKING:
 
 BROADCAST_TARGET = "--broadcast"
 """The recipient shown in the FAILED line of a broadcast."""
+_FIELD_CHARS = 300
+"""Fields other than the text are cut here. Only a damaged line has longer ones."""
 
 
 class MailService:
@@ -259,31 +263,49 @@ class MailService:
         return CommandOutcome(not error, error)
 
     def mark_shown(self, handle: str, messages: Sequence[InboxMessage]) -> CommandOutcome:
-        """Record the user's messages as opened, and move their cursor up to the first line that is not."""
+        """Record the user's messages as opened, and move their cursor up to the first line that was not shown."""
         refusal = self._check_user_owns_inbox(handle)
         if refusal:
             return CommandOutcome.failure(refusal)
-        errors = [self._store.mark_message_opened(message) for message in messages if message.inbox == handle]
-        errors.append(self._move_cursor_past_opened_lines(handle))
-        error = next(filter(None, errors), "")
+        marks_error = self._store.mark_messages_opened(handle, messages)
+        cursor_error = self._move_cursor_past_shown_lines(handle)
+        error = marks_error or cursor_error
         return CommandOutcome(not error, error)
 
-    def _move_cursor_past_opened_lines(self, handle: str) -> str:
+    def _move_cursor_past_shown_lines(self, handle: str) -> str:
         """Return an error or a warning for the user, or ""."""
+        from sot_tui.comm import questions  # noqa: PLC0415  (keeps it out of startup time)
+
         batch = inbox.read_unread_batch(self._home, handle)
         if isinstance(batch, inbox.InboxBusy):
             return ""  # the marks keep the count right, and the cursor catches up with the next message
         if isinstance(batch, inbox.InboxReadFailed):
             return f"your inbox could not be read: {batch.why}"
+        list_answered = cache(partial(self._list_answered_lines, handle))  # it reads the whole inbox
         shown = []
         for number, line in enumerate(batch.lines, batch.start + 1):
-            if not self._store.is_message_opened(handle, number, cursor.compute_line_checksum(line)):
+            is_shown = self._store.is_message_opened(handle, number, cursor.compute_line_checksum(line))
+            if not is_shown and questions.parse_question(line, handle):
+                is_shown = number in list_answered()
+            if not is_shown:
                 break
             shown.append(line)
+        if not shown:
+            return batch.warning  # the note would be repeated until the cursor is written
         moved = inbox.save_read_position(self._home, handle, batch._replace(lines=shown))
         if isinstance(moved, inbox.ReadPositionNotSaved):
             return moved.message
         return batch.warning or batch.note
+
+    def _list_answered_lines(self, handle: str) -> set[int]:
+        from sot_tui.comm import questions  # noqa: PLC0415  (keeps it out of startup time)
+        from sot_tui.fleet import open_questions  # noqa: PLC0415  (as above)
+
+        try:
+            asked = questions.read_questions(self._home, handle).values()
+            return open_questions.list_answered_lines(asked, questions.read_replied_question_ids(self._home, handle))
+        except UnreadableError:
+            return set()  # the count reports it
 
     def read_message_body(self, message: InboxMessage) -> MessageBody:
         """Return a message's text, truncated to the length that a screen shows."""
@@ -343,11 +365,11 @@ def parse_message(store: UserMailStore, inbox: str, number: int, line: bytes, *,
     return InboxMessage(
         line=number,
         kind=kind,
-        sender=sender,
-        to=to,
-        repo=repo,
+        sender=sender[:_FIELD_CHARS],
+        to=to[:_FIELD_CHARS],
+        repo=repo[:_FIELD_CHARS],
         text=text[:HEAD_CHARS],
-        at=timestamp,
+        at=timestamp[:_FIELD_CHARS],
         read=read,
         inbox=inbox,
         mark=line_hash,

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections import defaultdict
 from dataclasses import replace
 from functools import lru_cache
-from itertools import repeat
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UnreadableError
-from sot_tui.comm import cursor, questions, threads
+from sot_tui.comm import questions
 from sot_tui.comm.inbox_index import InboxIndex
+from sot_tui.comm.thread_order import IndexedLine, ThreadOrder
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.engine.client import (
     InboxMessage,
@@ -30,24 +30,24 @@ from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
 from sot_tui.fleet import open_questions
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence, Set as AbstractSet
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.values import Fleet
 
+MAX_REACH = 500
+"""The most messages that a page has on each side of its centre."""
 _CACHED_MESSAGES = 4096
+_CACHED_ORDERS = 16
 _PREVIEW_CHARS = 200
-
-_Place = tuple[InboxIndex, int]
-"""An inbox and a line in it."""
 
 
 class _NewMail(NamedTuple):
     """Lines of the user's inbox."""
 
-    unshown: set[int]
-    news: set[int]
+    unshown: AbstractSet[int] = frozenset()
+    news: AbstractSet[int] = frozenset()
     """Those of them that the top bar counts."""
 
 
@@ -56,21 +56,27 @@ class ThreadReader:
         self._home = home
         self._store = store
         self._indexes: dict[str, InboxIndex] = {}
+        self._notes: list[str] = []
+        """What the current command could not read."""
+        # The last argument of each of these only tells the cache when the result is out of date.
         self._parse_cached = lru_cache(_CACHED_MESSAGES)(self._parse)
+        self._preview_cached = lru_cache(_CACHED_MESSAGES)(self._preview)
+        self._order_cached = lru_cache(_CACHED_ORDERS)(_build_order)
+        self._read_questions_cached = lru_cache(1)(self._read_questions)
 
     def list_threads(self, fleet: Fleet, command: ListThreads) -> ThreadList:
+        self._notes = []
         try:
-            notes = self._update_indexes(self._list_inboxes())
-            new = self._find_new_mail(fleet)
-            summaries, left_out = self._summarize_threads(fleet.operator, new, command)
-        except (OSError, UnreadableError) as error:
+            self._update_indexes(self._list_inboxes())
+        except OSError as error:
             return ThreadList(error=_describe_read_error(error))
-        return ThreadList(summaries, left_out, tuple(notes))
+        return self._summarize_threads(fleet.operator, self._find_new_mail(fleet), command)
 
     def read_thread(self, fleet: Fleet, command: ReadThread) -> ThreadPage:
+        self._notes = []
         try:
             return self._read_page(fleet, command)
-        except (OSError, UnreadableError) as error:
+        except OSError as error:
             return ThreadPage(error=_describe_read_error(error))
 
     # -- the indexes ---------------------------------------------------------------------------------------------------
@@ -84,171 +90,174 @@ class ThreadReader:
             del self._indexes[removed]
         return handles
 
-    def _update_indexes(self, handles: Sequence[str]) -> list[str]:
-        """Return a note for each inbox that cannot be read."""
-        notes = []
+    def _update_indexes(self, handles: Iterable[str]) -> None:
         for handle in handles:
-            index = self._indexes.pop(handle, None) or InboxIndex(self._home, handle)
+            if handle not in self._indexes:
+                self._indexes[handle] = InboxIndex(self._home, handle)
             try:
-                index.update()
-            except FileNotFoundError:
-                continue
+                self._indexes[handle].update()
             except OSError as error:
-                notes.append(f"the inbox of @{handle} could not be read: {error.strerror}")
-            else:
-                self._indexes[handle] = index
-        return notes
+                self._drop_index(handle, error)
 
-    def _parse(self, index: InboxIndex, number: int, _fingerprint: object) -> InboxMessage:
-        line = index.read_line(number)
-        return parse_message(self._store, index.handle, number, line, read=number <= index.read_up_to)
+    def _drop_index(self, handle: str, error: OSError) -> None:
+        """Leave out an inbox that cannot be read, so that it hides no other."""
+        self._indexes.pop(handle, None)
+        note = f"the inbox of @{handle} could not be read: {error.strerror}"
+        if not isinstance(error, FileNotFoundError) and note not in self._notes:
+            self._notes.append(note)
 
-    def _read_message(self, place: _Place) -> InboxMessage:
-        index, number = place
-        return self._parse_cached(index, number, index.fingerprint)
+    def _parse(self, line: IndexedLine, _version: object) -> InboxMessage:
+        index, number = line
+        return parse_message(self._store, index.handle, number, index.read_line(number), read=False)
+
+    def _read_message(self, line: IndexedLine, *, opened: bool = True) -> InboxMessage:
+        message = self._parse_cached(line, line.inbox.generation)
+        return replace(message, read=line.number <= line.inbox.read_up_to, opened=opened)
+
+    def _put_in_order(self, thread: ThreadId, holders: Sequence[InboxIndex], user: str) -> ThreadOrder:
+        version = tuple((index.generation, index.total) for index in holders)
+        return self._order_cached(thread, tuple(holders), user, version)
+
+    # -- the user's new mail -------------------------------------------------------------------------------------------
 
     def _find_new_mail(self, fleet: Fleet) -> _NewMail:
-        user = fleet.operator
-        index = self._indexes.get(user)
+        index = self._indexes.get(fleet.operator)
         if index is None:
-            return _NewMail(set(), set())
-
-        def is_in_inbox(number: int, checksum: str) -> bool:
-            return cursor.compute_line_checksum(index.read_line(number)) == checksum
-
-        unopened = self._store.get_unopened_messages(user)
-        polled = {entry.line for entry in unopened if is_in_inbox(entry.line, entry.mark)}
-        if fleet.is_host:  # otherwise the top bar would go on counting the messages of a replaced inbox
-            self._store.remove_unopened_messages(user, [entry for entry in unopened if entry.line not in polled])
-        unshown = polled.union(range(index.read_up_to + 1, index.total + 1))
-        unshown -= {
-            mark.line
-            for mark in self._store.list_opened_marks(user)
-            if mark.line in unshown and is_in_inbox(mark.line, mark.checksum)
-        }
-        news = unshown & polled.union(index.list_unread())
-        if news:
-            answered = questions.read_replied_question_ids(self._home, user)
-            asked = questions.read_questions(self._home, user).values()
-            news -= open_questions.list_lines_shown_as_needs(asked, answered, fleet.registry_entries)
+            return _NewMail()
+        try:
+            unshown = self._list_unopened_lines(index, may_write=fleet.is_host)
+            news = index.select_addressed(unshown)
+        except OSError as error:
+            self._drop_index(index.handle, error)
+            return _NewMail()
+        if not news:
+            return _NewMail(unshown)
+        try:
+            answered = questions.read_replied_question_ids(self._home, index.handle)
+            asked = self._read_questions_cached(index.handle, (index.generation, index.total))
+        except UnreadableError as error:
+            self._notes.append(error.message)
+            return _NewMail(unshown, news)
+        unshown -= open_questions.list_answered_lines(asked, answered)
+        news -= open_questions.list_lines_shown_as_needs(asked, answered, fleet.registry_entries)
         return _NewMail(unshown, news)
+
+    def _list_unopened_lines(self, index: InboxIndex, *, may_write: bool) -> set[int]:
+        marks = self._store.list_opened_marks(index.handle)
+        polled = self._store.get_unopened_messages(index.handle)
+        stale = {entry for entry in polled if not index.has_line(entry.line, entry.mark)}
+        stale.update(entry for entry in polled if (index.handle, entry.line, entry.mark) in marks)
+        # The top bar would go on counting them. But a poll since the last update lists lines that the index lacks.
+        if stale and may_write and index.is_current():
+            self._store.remove_unopened_messages(index.handle, stale)
+        lines = {entry.line for entry in polled if entry not in stale}
+        lines.update(range(index.read_up_to + 1, index.total + 1))
+        return lines - {mark.line for mark in marks if mark.line in lines and index.has_line(mark.line, mark.checksum)}
+
+    def _read_questions(self, handle: str, _version: object) -> list[questions.AgentToAgentQuestion]:
+        return list(questions.read_questions(self._home, handle).values())
 
     # -- the list ------------------------------------------------------------------------------------------------------
 
-    def _summarize_threads(
-        self, user: str, new: _NewMail, command: ListThreads
-    ) -> tuple[tuple[ThreadSummary, ...], int]:
-        """Return the summaries that `command` asks for, and how many more there are."""
+    def _summarize_threads(self, user: str, new: _NewMail, command: ListThreads) -> ThreadList:
         holders: defaultdict[ThreadId, list[InboxIndex]] = defaultdict(list)
         for index in self._indexes.values():
             for thread in index.threads:
                 if not command.party or command.party in thread.parties or command.party == index.handle:
                     holders[thread].append(index)
-        latest = {thread: _find_latest(thread, indexes) for thread, indexes in holders.items()}
-        received = self._indexes[user].threads if user in self._indexes else {}
-        unread = {thread: len(new.news.intersection(lines)) for thread, lines in received.items()}
-        order = sorted(latest, key=lambda thread: (not unread.get(thread), -_sent_at(latest[thread]), thread.parties))
-        summaries = tuple(
-            ThreadSummary(
-                thread,
-                _shorten_to_preview(self._read_message(latest[thread])),
-                unread=unread.get(thread, 0),
-                has_unshown=not new.unshown.isdisjoint(received.get(thread, ())),
-            )
-            for thread in order[: command.limit]
-        )
-        return summaries, len(order) - len(summaries)
+        latest = {thread: self._find_latest(thread, indexes, user) for thread, indexes in holders.items()}
+        received = self._indexes[user].threads if new.unshown else {}
+        unread = {thread: len(new.news & set(lines)) for thread, lines in received.items()}
+
+        def rank(thread: ThreadId) -> tuple[bool, float, int, tuple[str, ...]]:
+            line = latest[thread]
+            return (not unread.get(thread), -line.sent_at, -line.number, thread.parties)
+
+        listed = sorted(latest, key=rank)[: max(0, command.limit)]
+        summaries = []
+        for thread in listed:
+            index = latest[thread].inbox
+            try:
+                preview = self._preview_cached(latest[thread], (index.generation, index.read_up_to))
+            except OSError as error:
+                self._drop_index(index.handle, error)
+                continue
+            has_unshown = not new.unshown.isdisjoint(received.get(thread, ()))
+            summaries.append(ThreadSummary(thread, preview, unread.get(thread, 0), has_unshown))
+        return ThreadList(tuple(summaries), len(latest) - len(listed), tuple(self._notes))
+
+    def _find_latest(self, thread: ThreadId, holders: Sequence[InboxIndex], user: str) -> IndexedLine:
+        last_lines = [IndexedLine(index, index.threads[thread][-1]) for index in holders]
+        is_tied = len({line.sent_at for line in last_lines}) < len(last_lines)
+        if is_tied and thread.kind is ThreadKind.PAIR:
+            return self._put_in_order(thread, holders, user)[-1]
+        return max(last_lines, key=lambda line: line.sent_at)
+
+    def _preview(self, line: IndexedLine, _version: object) -> InboxMessage:
+        message = self._read_message(line)
+        return replace(message, text=message.preview[:_PREVIEW_CHARS])
 
     # -- one thread ----------------------------------------------------------------------------------------------------
 
     def _read_page(self, fleet: Fleet, command: ReadThread) -> ThreadPage:
+        user = fleet.operator
         handles = self._list_inboxes()
-        if command.thread.kind is not ThreadKind.BROADCAST:
-            handles = [handle for handle in handles if handle in command.thread.parties]
-        notes = self._update_indexes(handles)
-        new = self._find_new_mail(fleet) if fleet.operator in handles else _NewMail(set(), set())
-        around = self._locate(command.around)
-        # A line that is damaged in its middle is indexed under its sender, which a search hit does not know.
-        thread = _find_thread_of(around) if around else command.thread
+        thread = command.thread
+        self._update_indexes(_select_possible_holders(thread, handles))
+        if thread.kind is ThreadKind.DAMAGED and (hit := self._locate(command.around)):
+            # A line that is damaged in its middle is indexed under its sender, which a search hit does not know.
+            thread = next(thread for thread, numbers in hit.inbox.threads.items() if hit.number in numbers)
+            self._update_indexes(_select_possible_holders(thread, handles))
         holders = [index for index in self._indexes.values() if thread in index.threads]
-        places = _put_in_order(thread, holders, fleet.operator)
-        unshown = [
-            position
-            for position, (index, number) in enumerate(places if new.unshown else ())
-            if index.handle == fleet.operator and number in new.unshown
-        ]
-        centre = _choose_centre(command, places, around, unshown)
-        start = max(0, centre - command.reach)
-        stop = min(len(places), centre + command.reach + 1)
-        unshown_here = set(unshown)
-        messages = tuple(
-            replace(self._read_message(places[position]), opened=position not in unshown_here)
-            for position in range(start, stop)
-        )
-        return ThreadPage(messages, earlier=start, later=len(places) - stop, notes=tuple(notes))
+        users_inbox = self._indexes.get(user)
+        new = self._find_new_mail(fleet) if users_inbox in holders else _NewMail()
+        order = self._put_in_order(thread, holders, user)
+        centre = self._find_centre(command, order, users_inbox, new)
+        if centre is None:
+            centre = len(order) - 1
+        reach = min(max(0, command.reach), MAX_REACH)
+        start = max(0, centre - reach)
+        stop = min(len(order), centre + reach + 1)
+        messages = []
+        for position in range(start, stop):
+            line = order[position]
+            is_new = line.inbox is users_inbox and line.number in new.unshown
+            messages.append(self._read_message(line, opened=not is_new))
+        return ThreadPage(tuple(messages), earlier=start, later=len(order) - stop, notes=tuple(self._notes))
 
-    def _locate(self, message: InboxMessage | None) -> _Place | None:
+    def _find_centre(
+        self, command: ReadThread, order: ThreadOrder, users_inbox: InboxIndex | None, new: _NewMail
+    ) -> int | None:
+        """Return the position that `command` asks for; None stands for the last."""
+        if command.around:
+            line = self._locate(command.around)
+            position = order.find_first_of(line.inbox, [line.number]) if line else None
+            if position is None:  # it is gone, is another copy of a broadcast, or is in an inbox on another machine
+                return order.find_first_since(command.around.sent_at)
+            return position
+        if command.start is ThreadStart.NEW:
+            return order.find_first_of(users_inbox, new.unshown)
+        return 0 if command.start is ThreadStart.FIRST else None
+
+    def _locate(self, message: InboxMessage | None) -> IndexedLine | None:
         index = self._indexes.get(message.inbox) if message else None
         if message is None or index is None or not 0 < message.line <= index.total:
             return None
-        place = (index, message.line)
-        return place if self._read_message(place).mark == message.mark else None
+        line = IndexedLine(index, message.line)
+        return line if self._read_message(line).mark == message.mark else None
 
 
 def create_thread_reader(core: EngineCore) -> ThreadReader:
     return ThreadReader(core.home, core.get(open_user_store))
 
 
-def _describe_read_error(error: OSError | UnreadableError) -> str:
-    return f"the messages could not be read: {error.strerror}" if isinstance(error, OSError) else error.message
+def _build_order(thread: ThreadId, holders: tuple[InboxIndex, ...], user: str, _version: object) -> ThreadOrder:
+    return ThreadOrder(thread, holders, user)
 
 
-def _sent_at(place: _Place) -> float:
-    index, number = place
-    return index.times[number]
+def _select_possible_holders(thread: ThreadId, handles: Iterable[str]) -> list[str]:
+    return [handle for handle in handles if thread.kind is ThreadKind.BROADCAST or handle in thread.parties]
 
 
-def _find_thread_of(place: _Place) -> ThreadId:
-    index, number = place
-    return next(thread for thread, lines in index.threads.items() if number in lines)
-
-
-def _find_latest(thread: ThreadId, holders: Sequence[InboxIndex]) -> _Place:
-    last_lines = [(index, index.threads[thread][-1]) for index in holders]
-    is_tied = len(set(map(_sent_at, last_lines))) < len(last_lines)
-    if is_tied and thread.kind is ThreadKind.PAIR:
-        return _put_in_order(thread, holders, user="")[-1]
-    return max(last_lines, key=_sent_at)
-
-
-def _put_in_order(thread: ThreadId, holders: Sequence[InboxIndex], user: str) -> list[_Place]:
-    """Return a thread's messages, oldest first. Of a broadcast's copies, only one is taken: the user's, if any."""
-    by_inbox = [zip(repeat(index), index.threads[thread]) for index in sorted(holders, key=lambda index: index.handle)]
-    if thread.kind is ThreadKind.BROADCAST:
-        broadcasts = threads.group_broadcast_copies((place for places in by_inbox for place in places), _describe_copy)
-        return [copies.get(user) or next(iter(copies.values())) for copies in broadcasts]
-    ordered: list[_Place] = []
-    for places in by_inbox:
-        ordered = threads.interleave(places, ordered, _sent_at)
-    return ordered
-
-
-def _describe_copy(place: _Place) -> threads.BroadcastCopy:
-    index, number = place
-    return threads.BroadcastCopy(index.broadcast_contents[number], index.times[number], index.handle)
-
-
-def _choose_centre(command: ReadThread, places: list[_Place], around: _Place | None, unshown: list[int]) -> int:
-    last = len(places) - 1
-    if around is not None and around in places:
-        return places.index(around)
-    if command.around:  # it is gone, is another copy of a broadcast, or is in an inbox on another machine
-        wanted = command.around.sent_at
-        return next((position for position, place in enumerate(places) if _sent_at(place) >= wanted), last)
-    if command.start is ThreadStart.FIRST:
-        return 0
-    return unshown[0] if unshown and command.start is ThreadStart.NEW else last
-
-
-def _shorten_to_preview(message: InboxMessage) -> InboxMessage:
-    return replace(message, text=message.preview[:_PREVIEW_CHARS])
+def _describe_read_error(error: OSError) -> str:
+    return f"the messages could not be read: {error.strerror}"

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
 
 MARKS_LIMIT = 20_000
-"""How many of the newest opened marks are kept; about a mebibyte."""
+"""How many of the newest opened marks are kept; about a mebibyte. Older ones stay until the cursor has passed them."""
 DRAFT_CHARS = 1_000_000
 """The longest draft that can be saved. Longer text belongs in a file that a session can read."""
 DRAFTS_LIMIT = 500
@@ -64,6 +64,7 @@ class UserMailStore:
         self._marks: dict[OpenedMark, None] | None = None
         """The marks, oldest first, as an ordered set; None until their file has been read."""
         self._marks_signature: tuple[int, ...] = ()
+        self._marks_at_rewrite = 0
         self._marks_by_inbox: dict[str, frozenset[OpenedMark]] = {}
         """The results of `list_opened_marks`, which is called at every tick."""
         self._unopened: dict[str, dict[tuple[int, str], UnopenedMessage]] | None = None
@@ -108,36 +109,51 @@ class UserMailStore:
     def list_opened_marks(self, inbox: str) -> frozenset[OpenedMark]:
         """Return the marks of one inbox, with those that another process has stored meanwhile."""
         with self._lock:
-            signature = self._read_file_inode_size_and_mtime(f"{self.folder}/opened")
-            if signature != self._marks_signature:
-                self._marks = None
-                self._marks_by_inbox.clear()
-                self._marks_signature = signature
+            self._forget_marks_if_file_changed()
             if inbox not in self._marks_by_inbox:
                 marks = self._load_opened_message_keys()
                 self._marks_by_inbox[inbox] = frozenset(mark for mark in marks if mark.inbox == inbox)
             return self._marks_by_inbox[inbox]
 
     def mark_message_opened(self, message: InboxMessage) -> str:
-        """Mark a message as opened; return the error, if any. The mark is kept in memory even if saving fails."""
-        key = OpenedMark(message.inbox, message.line, message.mark)
+        return self.mark_messages_opened(message.inbox, [message])
+
+    def mark_messages_opened(self, inbox: str, messages: Iterable[InboxMessage]) -> str:
+        """Mark those of the messages that are in `inbox`; return the error, if any.
+
+        The marks are kept in memory even if saving fails.
+        """
+        opened = [UnopenedMessage(item.line, item.mark, item.at) for item in messages if item.inbox == inbox]
+        keys = (OpenedMark(inbox, item.line, item.mark) for item in opened)
         with self._lock:
+            self._forget_marks_if_file_changed()
             marks = self._load_opened_message_keys()
-            if key in marks:
+            self._update_unopened_messages(inbox, added=(), removed=opened)
+            added = dict.fromkeys(key for key in keys if key.is_well_formed and key not in marks)
+            if not added:
                 return ""
-            marks[key] = None
+            marks.update(added)
             self._marks_by_inbox.clear()
-            opened = UnopenedMessage(message.line, message.mark, message.at)
-            self._update_unopened_messages(message.inbox, added=(), removed=(opened,))
             try:
                 self._make_folder(self.folder)
-                self._append_to_file(f"{self.folder}/opened", key.format())
+                self._append_to_file(f"{self.folder}/opened", "".join(key.format() for key in added))
                 # Twice the limit, so that the file is rewritten only rarely.
-                if len(marks) > 2 * MARKS_LIMIT:
+                if len(marks) > 2 * max(MARKS_LIMIT, self._marks_at_rewrite):
                     self._write_opened_message_keys(marks)
             except OSError as error:
                 return f"that this message was opened could not be kept: {error.strerror}"
+            self._marks_signature = self._read_marks_signature()
         return ""
+
+    def _forget_marks_if_file_changed(self) -> None:
+        signature = self._read_marks_signature()
+        if signature != self._marks_signature:
+            self._marks = None
+            self._marks_by_inbox.clear()
+            self._marks_signature = signature
+
+    def _read_marks_signature(self) -> tuple[int, ...]:
+        return self._read_file_inode_size_and_mtime(f"{self.folder}/opened")
 
     # -- messages to the user that were listed but not opened ----------------------------------------------------------
 
@@ -219,16 +235,20 @@ class UserMailStore:
             text = opened_mail.read_marks_file(self._home, self.folder)
             keys = list(opened_mail.parse_marks(text))
             self._marks = dict.fromkeys(keys)
-            needs_rewrite = len(keys) > MARKS_LIMIT or (text and not text.endswith("\n"))
+            # Only once: if nothing can be dropped, two processes would answer each other's rewrites without end.
+            has_too_many = len(keys) > MARKS_LIMIT and not self._marks_at_rewrite
+            needs_rewrite = has_too_many or (text and not text.endswith("\n"))
             if needs_rewrite and not self.read_only:
                 with suppress(OSError):  # too many marks, or an incomplete last line: retried at the next start
                     self._write_opened_message_keys(self._marks)
         return self._marks
 
     def _write_opened_message_keys(self, marks: dict[OpenedMark, None]) -> None:
-        for old in list(marks)[: max(0, len(marks) - MARKS_LIMIT)]:
+        for old in opened_mail.select_dispensable(self._home, list(marks)[:-MARKS_LIMIT]):
             del marks[old]
+        self._marks_at_rewrite = len(marks)
         self._replace_file(f"{self.folder}/opened", "".join(key.format() for key in marks).encode())
+        self._marks_signature = self._read_marks_signature()
 
     # -- drafts --------------------------------------------------------------------------------------------------------
 

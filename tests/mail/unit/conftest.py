@@ -5,6 +5,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames
+from tests.mail.unit.users_mail import UsersMail
 from tests.prompts.prompt_scene import stopped_engine
 from tests.support.fake_system import EPOCH, JumpingClock
 from tests.support.mailbox import mail_home
@@ -43,3 +44,8 @@ class Mailroom:
 def mail(tmp_path, monkeypatch):
     monkeypatch.setenv("SOT_SELF_HOST", "box")
     return Mailroom(tmp_path / "comm")
+
+
+@pytest.fixture
+def desk(mail):
+    return UsersMail(mail)
