@@ -39,7 +39,7 @@ from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
 from sot_tui.notify.phone import budget, buttons, offers
 from sot_tui.screens.conversation import rendering
-from sot_tui.screens.mail import mail_search, message_list
+from sot_tui.screens.mail import listings, sharing
 from sot_tui.screens.reviews import code_text
 from sot_tui.screens.terminals import wall
 from sot_tui.screens.text_box import recall, sanitized
@@ -81,8 +81,9 @@ LIMITS = {
     "Message shown in the dashboard": [mail_commands.BODY_CHARS],
     "Paste into a message": [sanitized.PASTE_LIMIT],
     "Text returned from your editor": [user_store.EDITOR_FILE_BYTES],
-    "Copy of a message": [message_list.MAX_COPY_BYTES],
-    "Hits of a message search": [search.MAX_HITS_PER_INBOX, mail_search.MAX_RESULTS],
+    "Copy of a message": [sharing.MAX_COPY_BYTES],
+    "Hits of a message search": [search.MAX_HITS_PER_INBOX, listings.MAX_RESULTS],
+    "Conversations in the messages screen": [mail_commands.MAX_THREADS],
     "Messages remembered as opened": [user_store.MARKS_LIMIT],
     "Notifications of mail remembered": [waking.SPANS_KEPT],
     "Terminal size": [capsule_protocol.COLUMNS[1], capsule_protocol.LINES[1]],
