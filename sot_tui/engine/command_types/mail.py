@@ -108,6 +108,10 @@ class InboxMessage:
         return threads.identify_thread(self.sender, self.inbox, is_broadcast=self.kind is MessageKind.BROADCAST)
 
     @property
+    def as_copy(self) -> threads.BroadcastCopy:
+        return threads.BroadcastCopy((self.sender, self.chars, self.text), self.sent_at, self.inbox)
+
+    @property
     def preview(self) -> str:
         """The first line of the sender's own words."""
         from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
@@ -220,6 +224,8 @@ class ThreadList(ResultWithErrorField):
     notes: tuple[str, ...] = ()
     """Inboxes that could not be read."""
     error: str = ""
+    code: str = ""
+    """As in `CommandOutcome`."""
 
 
 @frozen
@@ -247,6 +253,8 @@ class ThreadPage(ResultWithErrorField):
     notes: tuple[str, ...] = ()
     """Inboxes that could not be read."""
     error: str = ""
+    code: str = ""
+    """As in `CommandOutcome`."""
 
 
 @frozen

@@ -313,7 +313,7 @@ class RemoteEngineClient:
         try:
             return await connection.decode_result(command, reply)
         except UnknownToDaemon:
-            return command.build_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
+            return command.build_old_engine_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
         except DaemonRefusal as error:
             return command.build_failure(f"{self.machine.name}: {sanitize_line(str(error))}")
         except (ValueError, TypeError) as error:

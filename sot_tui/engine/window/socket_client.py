@@ -150,7 +150,7 @@ class EngineSocketClient(WindowClient):
         try:
             return await self.decode_result(command, await self.send_command(command))
         except UnknownToDaemon as error:
-            return command.build_refusal(self._version_warning or str(error))
+            return command.build_old_engine_refusal(self._version_warning or str(error))
         except DaemonRefusal as error:
             return command.build_failure(str(error))
         except RequestNotSent as error:
