@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.values import Fleet
-from sot_tui.screens.mail import compose
+from sot_tui.screens.mail import compose, quoting
 from sot_tui.screens.mail.drafts import Draft, make_draft_key_for_many_recipients
 from sot_tui.screens.prompts import recipients, sending
 from sot_tui.screens.text_box import attaching, recall
@@ -274,7 +274,7 @@ async def test_retry_of_a_message_goes_only_to_the_recipients_that_missed_it(eng
 
 def test_quote_shows_that_the_original_has_control_characters_or_is_cut(window):
     message = inbox_message(1, "anna", "one\x1b[2J\n" * 40, 0)
-    quote = compose.quote_message(replace(message, at="\x1b[2J"))
+    quote = quoting.quote_message(replace(message, at="\x1b[2J"), user="me")
     assert ("\x1b" in quote, "> […]" in quote) == (False, True)
     compose.make_dialog_quoting_agent_question(window, "anna", "Which?\x1b[2J")
     assert "\x1b" not in window.dashboard.drafts.get("to:anna").text

@@ -234,5 +234,6 @@ def test_counts_agree_and_no_cursor_passes_an_unshown_line(tmp_path, monkeypatch
         assert desk.read_cursor() >= before
         assert shown.issuperset(range(before + 1, desk.read_cursor() + 1))
         assert set(os.listdir(desk.home.cursor_folder)) <= {f"{ME}.cursor"}
-        without_daemon = json.loads(run_verb(desk, "list", "--json"))["counts"]["mail"]
-        assert desk.count_both_ways() == (without_daemon, without_daemon)
+        in_threads, in_top_bar = desk.count_both_ways()
+        assert in_threads == in_top_bar
+    assert json.loads(run_verb(desk, "list", "--json"))["counts"]["mail"] == desk.count().unseen_count
