@@ -71,6 +71,9 @@ async def _flag_messages_announced_to_agent(context: CommandContext, page: mail.
 
 @command_handler(mail.ReadMessage, rescan=False)
 async def _read_message(context: CommandContext, command: mail.ReadMessage) -> mail.MessageBody:
+    body = await context.core.run_in_thread("threads", context.get(create_thread_reader).find_body, command.message)
+    if body is not None:
+        return body
     return await context.core.run_in_thread(
         "inbox", context.get(create_mail_service).read_message_body, command.message
     )

@@ -343,7 +343,9 @@ def create_mail_service(core: EngineCore) -> MailService:
     return MailService(core.home, core.environ, core.get(open_user_store))
 
 
-def parse_message(store: UserMailStore, inbox: str, number: int, line: bytes, *, read: bool) -> InboxMessage:
+def parse_message(
+    store: UserMailStore, inbox: str, number: int, line: bytes, *, read: bool, max_chars: int = HEAD_CHARS
+) -> InboxMessage:
     """Parse line `number` of an inbox into a message for display."""
     frame = frames.parse_inbox_line(line)
     line_hash = cursor.compute_line_checksum(line)
@@ -368,7 +370,7 @@ def parse_message(store: UserMailStore, inbox: str, number: int, line: bytes, *,
         sender=sender[:_FIELD_CHARS],
         to=to[:_FIELD_CHARS],
         repo=repo[:_FIELD_CHARS],
-        text=text[:HEAD_CHARS],
+        text=text[:max_chars],
         at=timestamp[:_FIELD_CHARS],
         read=read,
         inbox=inbox,

@@ -16,8 +16,11 @@ from sot_tui.comm.inbox_index import InboxIndex
 from sot_tui.comm.thread_order import IndexedLine, ThreadOrder
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.engine.client import (
+    BODY_CHARS,
+    HEAD_CHARS,
     InboxMessage,
     ListThreads,
+    MessageBody,
     ReadThread,
     ThreadList,
     ThreadPage,
@@ -39,6 +42,7 @@ if TYPE_CHECKING:
 MAX_REACH = 500
 """The most messages that a page has on each side of its centre."""
 _CACHED_MESSAGES = 4096
+_CACHED_BODIES = 64
 _CACHED_ORDERS = 16
 _PREVIEW_CHARS = 200
 
@@ -60,6 +64,7 @@ class ThreadReader:
         """What the current command could not read."""
         # The last argument of each of these only tells the cache when the result is out of date.
         self._parse_cached = lru_cache(_CACHED_MESSAGES)(self._parse)
+        self._parse_with_body_cached = lru_cache(_CACHED_BODIES)(self._parse_with_body)
         self._preview_cached = lru_cache(_CACHED_MESSAGES)(self._preview)
         self._order_cached = lru_cache(_CACHED_ORDERS)(_build_order)
         self._read_questions_cached = lru_cache(1)(self._read_questions)
@@ -78,6 +83,16 @@ class ThreadReader:
             return self._read_page(fleet, command)
         except OSError as error:
             return ThreadPage(error=_describe_read_error(error))
+
+    def find_body(self, message: InboxMessage) -> MessageBody | None:
+        """Return a long message's text if the index has its line. A page has usually just parsed that."""
+        self._update_indexes(self._indexes.keys() & {message.inbox})
+        try:
+            line = self._locate(message)
+            whole = self._parse_with_body_cached(line, line.inbox.generation) if line else None
+        except OSError:
+            return None
+        return MessageBody(whole.text, whole.chars) if whole else None
 
     # -- the indexes ---------------------------------------------------------------------------------------------------
 
@@ -106,9 +121,14 @@ class ThreadReader:
         if not isinstance(error, FileNotFoundError) and note not in self._notes:
             self._notes.append(note)
 
-    def _parse(self, line: IndexedLine, _version: object) -> InboxMessage:
+    def _parse_with_body(self, line: IndexedLine, _version: object) -> InboxMessage:
         index, number = line
-        return parse_message(self._store, index.handle, number, index.read_line(number), read=False)
+        content = index.read_line(number)
+        return parse_message(self._store, index.handle, number, content, read=False, max_chars=BODY_CHARS)
+
+    def _parse(self, line: IndexedLine, version: object) -> InboxMessage:
+        message = self._parse_with_body_cached(line, version)
+        return replace(message, text=message.text[:HEAD_CHARS])
 
     def _read_message(self, line: IndexedLine, *, opened: bool = True) -> InboxMessage:
         message = self._parse_cached(line, line.inbox.generation)

@@ -146,6 +146,14 @@ def test_thread_that_does_not_exist_is_empty(desk, kind):
         assert desk.read(ThreadId(kind, parties)) == ThreadPage()
 
 
+def test_index_has_the_same_long_text_as_the_inbox_until_that_is_cut_back(desk):
+    desk.send("api", ME, "long " * 30_000)
+    (message,) = desk.read_pair("api").messages
+    assert desk.reader.find_body(message) == desk.service.read_message_body(message)
+    desk.inbox(ME).write_bytes(LINE)
+    assert desk.reader.find_body(message) is None
+
+
 # -- damage
 
 
