@@ -203,11 +203,7 @@ def explain_why_cannot_send(context: SessionIdentity) -> str | None:
             "comm-join.sh"
         )
     if not context.name:
-        return (
-            "your sot-comm identity did not resolve — refusing to send with no verifiable from-handle (a reply would "
-            "silently misroute). Join first: comm-join.sh --name <canonical-handle> (never a bare comm-join.sh if you "
-            "previously held one — see the sot-session-start skill's recovery recipe)."
-        )
+        return "you have no address yet, so run `sot-tui join` and send it again"
     if isinstance(context.registry_snapshot, RegistryReadFailed):
         return f"the registry could not be read, so identity @{context.name} is unverified; nothing was sent"
     if context.registry_snapshot.entry(context.name) is None:

@@ -225,7 +225,10 @@ def test_send_and_status_have_no_identity_if_another_row_holds_the_handle(run: V
     """HLD-05: outside the owning row, a process can neither send nor set a status under its handle."""
     run.book({"h": run.entry(workspace_id="ws-1"), "peer": run.entry()})
     before = run.agents()
-    assert "your sot-comm identity did not resolve" in run("send", "@peer", "x")[2]
+    refusal = "FAILED -> @peer: you have no address yet, so run `sot-tui join` and send it again\n"
+    code, _, stderr = run("send", "@peer", "x")
+    assert code == 1
+    assert stderr.endswith(refusal)
     assert run("status", "working", "x")[0] == 1
     assert run("status", "prompt") == (0, "", "")
     assert run.agents() == before

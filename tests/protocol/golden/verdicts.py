@@ -1,7 +1,7 @@
 """Reads `verdicts.txt`, which lists the golden cases that the protocol contradicts or does not cover.
 
-It has a line for each case where the case or one of its steps is marked `differs` or `silent`, and for one that is
-marked as agreeing but cannot. A line gives the case's id, the rules or departures that settle it, and the outputs
+It has a line for each case where the case or one of its steps is marked `differs` or `silent`, and for two that are
+marked as agreeing. A line gives the case's id, the rules or departures that settle it, and the outputs
 in which we differ from the recording. So no such case is skipped silently, and no new difference goes unnoticed.
 """
 
