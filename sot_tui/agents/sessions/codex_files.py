@@ -143,10 +143,11 @@ def read_thread_names(files: CachedFileReader, folder: str) -> dict[str, str]:
 
 
 def _parse_thread_names(data: bytes) -> dict[str, str]:
-    return {
+    names = {
         get_nested_text(entry, "id"): get_nested_text(entry, "thread_name")
         for entry in reversed(list(iter_records_newest_first(data)))
     }
+    return {thread: name for thread, name in names.items() if not wording.is_about_mail_notice(name)}
 
 
 def _parse_log_header(data: bytes) -> tuple[str, bool]:

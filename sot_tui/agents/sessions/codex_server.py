@@ -381,11 +381,12 @@ def _thread_to_session(thread: Any) -> Session | None:
         since=parse_timestamp(get_nested_value(thread, "updatedAt")),
         kind=kind,
     )
+    name = get_nested_text(thread, "name")
     return Session(
         agent=codex.TABLE.key,
         id=get_nested_text(thread, "id"),
         folder=get_nested_text(thread, "cwd"),
-        name=get_nested_text(thread, "name"),
+        name="" if wording.is_about_mail_notice(name) else name,
         report=report,
         channel=BY_SERVER,
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from sot_tui.agents import catalog
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile, stored_as
@@ -37,10 +36,8 @@ class LastSeenTurnTimes(NamedTuple):
 
 
 def has_only_read_mail(session: Session) -> bool:
-    """Return whether mail began a turn that has no report. For the protocol's agents, their hooks decide that."""
-    if not session.is_mail_turn or catalog.get_agent_definition(session.agent) in catalog.PROTOCOL_AGENTS:
-        return False
-    return not endings.get_headline(session.answer_end)
+    """Return whether mail began a turn that has no report. Such a turn is no result, with or without hooks."""
+    return session.is_mail_turn and not endings.get_headline(session.answer_end)
 
 
 def read_seen_turns(home: CommHome, environ: Mapping[str, str]) -> LastSeenTurnTimes:
