@@ -26,14 +26,15 @@ class RunningTurn(NamedTuple):
     """Who started the turn: `user` or `machine`."""
     since: str
     """The timestamp of the turn's prompt."""
+    id: str | None = None
+    """The agent's own id for the turn, if its hook gave one."""
 
 
-def record_turn_start(home: CommHome, slot: SelfFile, session: str, origin: str) -> None:
+def record_turn_start(home: CommHome, slot: SelfFile, session: str, origin: str, turn_id: str = "") -> None:
     """Record the start of a turn. Does nothing if `session` is empty."""
     if session:
-        scratch.write_file(
-            home, _running_turn_file_name(slot), f"{origin} {format_timestamp(home.clock.now())} {session}\n"
-        )
+        line = f"{origin} {format_timestamp(home.clock.now())} {session} {scratch.make_id_safe_for_file_name(turn_id)}"
+        scratch.write_file(home, _running_turn_file_name(slot), f"{line.rstrip()}\n")
 
 
 def record_turn_end(home: CommHome, slot: SelfFile) -> None:
@@ -48,7 +49,15 @@ def get_running_turn(home: CommHome, slot: SelfFile, session: str) -> RunningTur
     if len(fields) < 3:  # missing, or only partly written
         return None
     origin, since, recorded_session = fields[:3]
-    return RunningTurn(origin, since) if recorded_session == session and has_timestamp_format(since) else None
+    if recorded_session != session or not has_timestamp_format(since):
+        return None
+    return RunningTurn(origin, since, fields[3] if len(fields) > 3 else None)
+
+
+def is_turn_running(home: CommHome, slot: SelfFile, session: str, turn_id: str) -> bool:
+    """Return whether the recorded turn has this id. The record alone proves nothing: an interrupt may leave it."""
+    turn = get_running_turn(home, slot, session)
+    return turn is not None and turn.id == turn_id
 
 
 def _running_turn_file_name(slot: SelfFile) -> str:

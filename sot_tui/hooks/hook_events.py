@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.transcripts import senders
 from sot_tui.base.clock import format_timestamp, has_timestamp_format
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import MAX_LINE_CHARS
@@ -30,16 +31,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.hook_input import HookInput
 
-_MACHINE_PROMPT_PREFIXES = (
-    "[sot-comm]",
-    "[relay]",
-    "[SYSTEM NOTIFICATION]",
-    "[peer:",
-    "Another Claude session sent a message:",
-)
-"""Prefixes of the wake line (WAK-04) and of prompts that agents generate (golden test `hook-prompt-machine`)."""
-_TASK_NOTIFICATION_TAG = "<task-notification>"
-
 STATUS_REFRESH_SECS = 60.0
 """The age at which a running turn's status timestamp is refreshed (golden test `hook-heartbeat-fresh`)."""
 
@@ -49,28 +40,27 @@ STATUS_REFRESH_SECS = 60.0
 
 def classify_prompt_sender(prompt: str) -> str:
     """Return `machine` if sot-tui or an agent generated a prompt (such as a new-mail notice), otherwise `user`."""
-    is_generated = (
-        prompt.startswith(_MACHINE_PROMPT_PREFIXES)
-        or _TASK_NOTIFICATION_TAG in prompt
-        or stop_feedback.is_stop_hook_feedback(prompt)
-    )
+    is_generated = senders.starts_machine_turn(prompt) or stop_feedback.is_stop_hook_feedback(prompt)
     return MACHINE if is_generated else USER
 
 
-def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, session: str) -> str:
+def record_turn_start(home: CommHome, context: SessionIdentity, prompt: str, session: str, turn_id: str = "") -> str:
     """Record that a turn has started. Returns an error message, or "" on success.
 
-    Does nothing if the prompt is a notice from sot-tui's Stop hook, which only continues the current turn. A turn is
-    recorded even if the session is not in the agent registry, because the session may register before the turn ends.
+    Does nothing if the prompt only continues the current turn: a notice from sot-tui's Stop hook, or a machine's
+    message that bears the running turn's `turn_id`. A turn is recorded even if the session is not in the agent
+    registry, because the session may register before the turn ends.
     """
     entry = entry_updates.get_own_registry_entry(context)
     is_notice = stop_feedback.is_stop_hook_feedback(prompt, stop_feedback.read_stop_hook_notices(home, session))
+    origin = classify_prompt_sender(prompt)
+    joins_turn = origin == MACHINE and turns.is_turn_running(home, context.self_file, session, turn_id)
     # An entry has a `floor` while a turn is running.
-    if is_notice and entry and entry.get("floor") is not None:
+    has_floor = entry is not None and entry.get("floor") is not None
+    if has_floor and (is_notice or joins_turn):
         return ""
     stop_feedback.clear_stop_hook_notices(home, session)
-    origin = classify_prompt_sender(prompt)
-    turns.record_turn_start(home, context.self_file, session, origin)
+    turns.record_turn_start(home, context.self_file, session, origin, turn_id)
     wait = entry.get("waiting") if entry else None
     if origin == USER and isinstance(wait, str):
         from sot_tui.agents.sessions import handle_links  # noqa: PLC0415  (rarely needed, and hooks must start fast)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.agents.transcripts import tags
+from sot_tui.agents.transcripts import senders, tags
 from sot_tui.base.jsonline import decode_leniently_like_jq
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.report_line import KEYWORD, TurnReport, find_report
@@ -99,7 +99,8 @@ def _parse_transcript_line(line: bytes, notices: Sequence[str]) -> _TranscriptMe
     )
     # Cut to whole seconds, so that it compares with the timestamp of the turn's start.
     timestamp = f"{time[:19]}Z" if isinstance(time, str) else ""
-    return _TranscriptMessage(role, text, timestamp, starts_turn=role == "user" and not is_generated)
+    is_prompt = not is_generated or senders.is_agent_message(text)
+    return _TranscriptMessage(role, text, timestamp, starts_turn=role == "user" and is_prompt)
 
 
 def _extract_message_text(content: Any) -> str | None:

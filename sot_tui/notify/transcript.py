@@ -11,6 +11,7 @@ import json
 import os
 import re
 
+from sot_tui.agents.transcripts import senders
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import event as events, text
 
@@ -200,4 +201,5 @@ def _extract_user_text(content: object) -> str:
     else:
         typed = _join_text_blocks(content)
     typed = _REMINDER.sub("", typed).strip(text.WHITESPACE)
-    return "" if typed.startswith("<") else text.keep_last_utf8_bytes(typed, USER_BYTES)
+    is_inserted = typed.startswith("<") or senders.is_from_machine(typed)
+    return "" if is_inserted else text.keep_last_utf8_bytes(typed, USER_BYTES)

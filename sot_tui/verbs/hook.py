@@ -441,8 +441,9 @@ def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _Ho
     tool = call.input.get_str("tool_name")
     is_main = not call.is_from_subagent
     match call.event:
-        case "prompt":
-            return hook_events.record_turn_start(home, caller, call.input.get_str("prompt"), call.session)
+        case "prompt" if is_main:  # Codex also runs this hook for what an agent tells its sub-agent
+            prompt = call.input.get_str("prompt")
+            return hook_events.record_turn_start(home, caller, prompt, call.session, call.input.get_str("prompt_id"))
         case "blocked" if not tool or _is_question(call):
             return hook_events.record_question(home, caller, call.input)
         case "permission" if not _is_question(call):
@@ -468,7 +469,8 @@ def _record_session_id_and_open_question(home: CommHome, caller: SessionIdentity
     session = call.input.get_str("session_id")
     # A question is stored when its dialog opens, and cleared by the user's next prompt. None keeps the stored one.
     asked = None
-    if call.event in {"blocked", "prompt"}:
+    is_own_prompt = call.event == "prompt" and not call.is_from_subagent
+    if call.event == "blocked" or is_own_prompt:
         from sot_tui.hooks import hook_events  # noqa: PLC0415  (as above)
 
         if call.event == "blocked":

@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.agents import claude, conversations
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp
-from sot_tui.agents.transcripts import events
+from sot_tui.agents.transcripts import events, senders
 from sot_tui.agents.transcripts.summaries.summary import (
     ConversationSummary,
     TranscriptSummaryRules,
@@ -153,7 +153,9 @@ def _apply_user_record(summary: ConversationSummary, record: dict[str, Any]) -> 
     parts = events.extract_message_texts(content)
     if any(part.startswith("[Request interrupted") for part in parts):
         return summary.with_turn_interrupted(now)
-    if results or not parts or record.get("isMeta"):
+    if results or not parts:
+        return summary
+    if record.get("isMeta") and not senders.is_agent_message(parts[0]):
         return summary
     if parts[0].startswith(_NO_TURN):
         return summary.with_first_prompt(events.event_from_prompt(parts)[1])

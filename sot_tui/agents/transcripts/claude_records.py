@@ -45,8 +45,9 @@ def _parse_claude_record_events(record: dict[str, Any]) -> Iterator[events.Event
         yield events.LOCAL, ""
     elif kind == "custom-title":
         yield events.NAME, get_str(record, "customTitle")
-    elif get_nested_value(record, "attachment", "type") == "queued_command":  # typed while the agent worked
-        yield events.event_from_prompt(extract_message_texts(get_nested_value(record, "attachment", "prompt")))
+    elif get_nested_value(record, "attachment", "type") == "queued_command":  # it arrived while the agent worked
+        parts = extract_message_texts(get_nested_value(record, "attachment", "prompt"))
+        yield events.event_from_prompt([] if get_nested_value(record, "attachment", "isMeta") else parts)
 
 
 def _parse_assistant_events(record: dict[str, Any], content: object) -> Iterator[events.Event]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.agents.transcripts import tags
+from sot_tui.agents.transcripts import senders, tags
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import BRIEFING_START
 
@@ -46,10 +46,9 @@ MAIL_NOTICE_TAG = "[sot-comm] "
 HELD_FOR_MAIL = re.compile(r"New sot-comm mail for @| is waiting for your answer to question ")
 """The notices with which `hooks/turn_end.py` makes a turn go on."""
 _NOT_TYPED = re.compile(
-    r"\[sot-comm\] |\[Request interrupted|/sot-session-start$|# AGENTS\.md instructions"
-    r"|Another Claude session sent a message:"
-    r"|<(?:local-command-|bash-std|system-reminder|task-notification|ide_|environment_context|user_instructions"
-    r"|turn_aborted|user_shell_command|subagent_notification|hook_prompt|skill>|teammate-message)"
+    r"\[Request interrupted|/sot-session-start$|# AGENTS\.md instructions"
+    r"|<(?:local-command-|bash-std|system-reminder|ide_|environment_context|user_instructions"
+    r"|turn_aborted|user_shell_command|hook_prompt|skill>|codex_internal_context)"
 )
 """The start of text that is logged as a prompt although the user did not type it, such as `<system-reminder>`."""
 
@@ -86,13 +85,18 @@ def event_from_prompt(parts: list[str]) -> Event:
     If the whole prompt came from software, such as a mail notification, return a WOKEN event with no text.
     """
     texts = (tags.restore_typed_command(tags.strip_tags(part)) for part in parts)
-    typed = "\n".join([text for text in texts if text and not _NOT_TYPED.match(text)]).partition(BRIEFING_START)[0]
+    typed = "\n".join([text for text in texts if _is_typed(text)]).partition(BRIEFING_START)[0]
     return (USER if typed else WOKEN), typed
 
 
-def is_mail_notice(parts: list[str]) -> bool:
-    """Return whether a prompt is only our notice of new mail, typed or wrapped by the agent."""
-    return event_from_prompt(parts)[0] == WOKEN and any(MAIL_NOTICE_TAG in part for part in parts)
+def _is_typed(text: str) -> bool:
+    return bool(text) and not _NOT_TYPED.match(text) and not senders.is_from_machine(text)
+
+
+def is_mail(parts: list[str]) -> bool:
+    """Return whether a prompt is only another agent's message, or our notice of one, typed or wrapped by the agent."""
+    has_mail = any(MAIL_NOTICE_TAG in part or senders.is_agent_message(part) for part in parts)
+    return has_mail and event_from_prompt(parts)[0] == WOKEN
 
 
 def mail_events_from_tool_output(output: str) -> list[Event]:

@@ -7,7 +7,7 @@ import re
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
-from sot_tui.agents.transcripts import events, tags
+from sot_tui.agents.transcripts import events, senders, tags
 from sot_tui.agents.transcripts.summaries import endings, wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -66,7 +66,7 @@ class ConversationSummary(NamedTuple):
     answer_end: str = ""
     wake_ups: tuple[WakeUp, ...] = ()
     is_mail_turn: bool = False
-    """Whether a notice of new mail, and not a prompt, started the last turn."""
+    """Whether a notice of new mail or another agent's message, and not a prompt, started the last turn."""
     earlier_prompt_at: float = 0.0
     """`prompted_at` as it was before the last turn."""
     earlier_ending: str = ""
@@ -75,10 +75,15 @@ class ConversationSummary(NamedTuple):
     """The last turn ran `sot-tui ask @operator`. That question stays open by itself, and its answer comes as mail."""
     command: str | None = None
     """The slash command or `!` command that was typed last. It is the first prompt if the model replies to it."""
+    is_notified_turn: bool = False
+    """Whether news of the agent's own background work started the last turn. Its answer is a result, unlike mail's."""
 
     @property
     def ending(self) -> str:
-        return endings.keep_question(self.earlier_ending, self.answer_end) if self.is_mail_turn else self.answer_end
+        is_still_asking = self.is_notified_turn and endings.is_reported_question(self.earlier_ending)
+        if self.is_mail_turn or is_still_asking:
+            return endings.keep_question(self.earlier_ending, self.answer_end)
+        return self.answer_end
 
     @property
     def prompted_at(self) -> float:
@@ -148,6 +153,7 @@ class ConversationSummary(NamedTuple):
             error="",
             limit_resets=0.0,
             is_mail_turn=False,
+            is_notified_turn=False,
             has_asked_by_mail=False,
             earlier_prompt_at=self.prompted_at,
             earlier_ending="" if self.has_asked_by_mail else self.ending,
@@ -166,12 +172,15 @@ class ConversationSummary(NamedTuple):
         return self.with_turn_started(now)._replace(is_mail_turn=True, answer_end=self.answer_end)
 
     def with_user_message(self, parts: list[str]) -> ConversationSummary:
-        """Record what has started the running turn: a notice of new mail, or a prompt."""
+        """Record what has started the running turn: mail, a notification or a prompt."""
         summary = self._replace(command=None)
-        if events.is_mail_notice(parts):
+        if events.is_mail(parts):
             return summary._replace(is_mail_turn=True)
         typed = events.event_from_prompt(parts)[1]
-        return summary._replace(is_mail_turn=False).with_first_prompt(typed) if typed else summary
+        if typed:
+            # The user has replied, so a notification later in this turn has no question to keep.
+            return summary._replace(is_mail_turn=False, earlier_ending="").with_first_prompt(typed)
+        return summary._replace(is_notified_turn=True) if any(map(senders.is_notification, parts)) else summary
 
     def with_first_prompt(self, prompt: str) -> ConversationSummary:
         """Store a prompt as the fallback title if it is the conversation's first."""
