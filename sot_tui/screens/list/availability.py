@@ -343,12 +343,10 @@ class ActionAvailability:
             return ()
         if line.agent.planned_task:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
-        mail = ("messages",) if self._selection.find_machine_with_unread_mail() else ()
-        others = (*EVERYDAY_ACTIONS, *mail)
         # A task that awaits review or merging offers those steps first, whatever its agent's state.
         if line.has_result and line.task_status and line.task_status.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
-            return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *others)
-        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *others)
+            return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *EVERYDAY_ACTIONS)
+        return ("undo", "feedback", "continue_agents", *_MOST_USEFUL.get(line.state, "").split(), *EVERYDAY_ACTIONS)
 
     def _label_merge_key(self) -> str:
         selection = self._selection

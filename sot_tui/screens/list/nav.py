@@ -195,7 +195,9 @@ class AgentListScreen(BaseScreen[None]):
         return self._availability.should_show_key_hint(name) and super().should_show_key_hint(name)
 
     def list_most_useful_actions(self) -> tuple[str, ...]:
-        return self._availability.list_most_useful_actions() if self.list_has_focus() else ()
+        mail = ("messages",) if self.selection.find_machine_with_unread_mail() else ()
+        for_selection = self._availability.list_most_useful_actions() if self.list_has_focus() else ()
+        return (*mail, *for_selection)
 
     def get_key_hint_label(self, action: UserAction) -> str:
         if action.name == "send" and self.prompt_bar.list_recipients_with_open_questions():

@@ -12,10 +12,9 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.agents.sessions.session import RESTART, SET_UP
-from sot_tui.base.clock import format_age, parse_timestamp
+from sot_tui.base.clock import format_age
 from sot_tui.base.plurals import pluralize
 from sot_tui.comm.home import PROTOCOL_VERSION
-from sot_tui.engine.client import InboxMessage, MessageKind
 from sot_tui.fleet import explanation
 from sot_tui.fleet.evidence import REGISTRY
 from sot_tui.fleet.from_registry import MISSING_REGISTRY_ADVICE, REGISTRY_UNREADABLE, UNREADABLE_REGISTRY_ADVICE
@@ -34,8 +33,6 @@ from sot_tui.screens.answers.edits import shorten_summary
 from sot_tui.screens.planned.wording import format_planned_task
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from sot_tui.fleet.planned.values import PlannedTask
 
 _LINES = Content("\n")
@@ -293,23 +290,6 @@ def format_last_known_agent_state(fleet: Fleet, line: AgentListEntry, now: float
             show.make_sanitized_content("It reconnects by itself. Until then this agent takes no input", "$second"),
         ]
     )
-
-
-def format_recent_messages(recent: Sequence[InboxMessage], now: float, width: int) -> Content:
-    """Return an agent's latest messages, one per row."""
-    lines = [Content.styled("Messages", "$faint")] if recent else []
-    for message in recent:
-        sender = show.fit_to_width(
-            f"from {show.sanitize(message.sender) if message.kind is not MessageKind.UNPARSED else '?'}",
-            min(22, width // 3),
-        )
-        when = f"  {'' if message.read else 'not read yet · '}{show.format_age(parse_timestamp(message.at), now)}"
-        text = show.fit_to_width(
-            f" {show.sanitize(message.preview)}",
-            width - 1 - show.cell_width(sender + when),
-        )
-        lines.append(Content.assemble((sender, "$second"), text, (when, "$faint")))
-    return _LINES.join(lines)
 
 
 def format_read_only_or_away_banner(fleet: Fleet) -> Content:

@@ -135,7 +135,7 @@ def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[t
 
 
 def render_changes_panel(fleet: Fleet, line: AgentListEntry, width: int, messages: Callable[[int], Content]) -> Content:
-    """Render a two-column panel: an agent's changed files on the left, its messages on the right.
+    """Render a two-column panel: an agent's changed files on the left, its last exchange on the right.
 
     Conflicting files come first, then those with the most changes. `messages` renders the right column at a given
     width.

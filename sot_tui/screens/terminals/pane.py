@@ -6,7 +6,6 @@ The divider beside a question turns thick once the whole question has been on th
 
 from __future__ import annotations
 
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, ClassVar
 
@@ -27,7 +26,6 @@ from sot_tui.screens.reviews import status_text
 from sot_tui.screens.terminals.divider import PaneDivider
 from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlacer, ShownQuestionState
-from sot_tui.screens.terminals.recent_messages import RECENT_MESSAGES, RecentMessages
 from sot_tui.screens.terminals.search_line import PaneSearchLine
 from sot_tui.screens.terminals.view import TerminalView
 
@@ -37,7 +35,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
-    from sot_tui.screens.terminals.question_placement import PlacedQuestion
+    from sot_tui.screens.terminals.last_exchange import LastExchange
     from sot_tui.screens.window_state import MachineState
 
 _MIN_WIDTH = 20
@@ -46,9 +44,9 @@ _HEADER_ROWS = 1
 _PADDING = 1
 """The padding that `nav.tcss` gives the placeholder (top and right) and, beside the list, the result (top)."""
 _RESULT_MARGIN_CELLS = 1
-_ROWS_AROUND_MESSAGES = 6
-_PLACEHOLDER_ROWS = RECENT_MESSAGES + _ROWS_AROUND_MESSAGES
-"""Enough for most agents' placeholder and messages, so that moving the cursor causes no new layout."""
+_EXCHANGE_ROWS = 1
+_PLACEHOLDER_ROWS = 10
+"""Enough for most agents' placeholder, so that moving the cursor causes no new layout."""
 _BYTES_PER_KIB = 1024
 
 
@@ -102,8 +100,10 @@ class AgentPane(Horizontal):
         self._placeholder = show.SanitizedTextWidget(id="known")
         """The text that stands in for a missing terminal."""
         self._bottom_panel = show.SanitizedTextWidget(id="panel")
-        """The agent's changed files and recent messages."""
-        self._recent_messages = RecentMessages(self, machine_state, on_loaded=self._redraw_pane)
+        """The agent's changed files and last exchange, in a large window."""
+        self._exchange_line = show.SanitizedTextWidget(id="exchange")
+        """The agent's last exchange, if there is no bottom panel."""
+        self._last_exchange: LastExchange | None = None
         self._search_line = PaneSearchLine(
             self.view,
             self.conversation,
@@ -132,6 +132,7 @@ class AgentPane(Horizontal):
             self.conversation,
             self.request_view,
             self._search_line,
+            self._exchange_line,
             self._bottom_panel,
         )
 
@@ -153,9 +154,18 @@ class AgentPane(Horizontal):
         row = entry.agent.row if entry and should_connect else None
         self.view.switch_to_agent_terminal(row, machine.client)
         self._choose_view_and_redraw()
+        if self._last_exchange is None and any(inbox.total for inbox in machine.fleet.mail.values()):
+            self.call_after_refresh(self._start_following_mail)
         # A session that runs outside our terminals can only be shown as a conversation.
         if any(session.transcript and not session.row for session in machine.fleet.sessions.values()):
             self.conversation.preload_renderer_in_background()
+
+    def _start_following_mail(self) -> None:
+        from sot_tui.screens.terminals.last_exchange import LastExchange  # noqa: PLC0415  (not in the first frame)
+
+        if self._last_exchange is None:
+            self._last_exchange = LastExchange(self, self._machine_state, on_loaded=self._redraw_pane)
+            self._redraw_pane()
 
     def show_bottom_panel(self, *, is_shown: bool) -> None:
         self._bottom_panel.display = is_shown
@@ -273,8 +283,10 @@ class AgentPane(Horizontal):
         now = self._machine_state.now()
         width = max(_MIN_WIDTH, self._header.size.width)
         self._draw_warning(fleet)
-        placed = self._place_question(width)
-        self._draw_placeholder(fleet, now, width, placed.shown)
+        state = self._capture_state(width)
+        self._draw_exchange_line(state)
+        placed = self._question_placer.place_question(state)
+        self._draw_placeholder(fleet, now, placed.shown)
         self._draw_result(width)
         self._draw_header(fleet, now, width, placed.shown)
         self._draw_bottom_panel(fleet, width)
@@ -282,8 +294,8 @@ class AgentPane(Horizontal):
         self._draw_divider(thick_rows=placed.window_rows if placed.shown.fully_visible else range(0))
         self._publish_changes(placed.shown)
 
-    def _place_question(self, width: int) -> PlacedQuestion:
-        state = PaneState(
+    def _capture_state(self, width: int) -> PaneState:
+        return PaneState(
             machine=self._machine_state,
             entry=self._entry,
             width=width,
@@ -291,12 +303,14 @@ class AgentPane(Horizontal):
             is_entered=self.is_entered,
             is_watched=self._is_watched,
         )
-        return self._question_placer.place_question(state)
 
     def _count_content_rows(self) -> int:
-        """Return how many rows the pane has between its header and its bottom panel."""
+        """Return how many rows the pane has between its header and its bottom panel or last exchange."""
         panel_rows = self._bottom_panel.outer_size.height if self._bottom_panel.display else 0
-        return self.size.height - self._count_top_rows() - panel_rows
+        return self.size.height - self._count_top_rows() - panel_rows - self._count_exchange_rows()
+
+    def _count_exchange_rows(self) -> int:
+        return _EXCHANGE_ROWS if self._exchange_line.display else 0
 
     def _count_top_rows(self) -> int:
         warning_rows = self._warning.outer_size.height if self._warning.display else 0
@@ -309,7 +323,7 @@ class AgentPane(Horizontal):
         if warning:
             self._warning.set_content(show.make_sanitized_content(warning.text))
 
-    def _draw_placeholder(self, fleet: Fleet, now: float, width: int, shown: ShownQuestionState) -> None:
+    def _draw_placeholder(self, fleet: Fleet, now: float, shown: ShownQuestionState) -> None:
         """Say why there is nothing to show: no agent is selected, its machine is offline, or it has no terminal."""
         entry = self._entry
         terminal = self.view
@@ -321,9 +335,7 @@ class AgentPane(Horizontal):
             text = wording.format_last_known_agent_state(fleet, entry, now, reason)
         elif entry and not has_view and not shown.is_reported:
             reason = terminal.not_live.message if terminal.not_live else ""
-            explanation = wording.format_text_for_unavailable_terminal(fleet, entry, now, reason)
-            self._recent_messages.load_if_outdated(entry)
-            text = Content("\n").join([explanation, self._format_recent_messages(entry, width)])
+            text = wording.format_text_for_unavailable_terminal(fleet, entry, now, reason)
         else:
             text = self._default_placeholder
 
@@ -338,7 +350,7 @@ class AgentPane(Horizontal):
     def _draw_result(self, width: int) -> None:
         self.result.display = self.shows_result
         if self._entry and self.shows_result:
-            rows = self.size.height - self._count_top_rows()
+            rows = self.size.height - self._count_top_rows() - self._count_exchange_rows()
             if self.has_class("beside"):
                 rows -= _PADDING
             self.result.show_result(self._machine_state, self._entry, width - _RESULT_MARGIN_CELLS, rows)
@@ -371,23 +383,49 @@ class AgentPane(Horizontal):
         return "more above ↑" if self.is_entered else f"more above ({actions.key_label_for('scroll_back')})"
 
     def _draw_bottom_panel(self, fleet: Fleet, width: int) -> None:
-        """List the agent's changed files and, unless a placeholder is shown, its recent messages."""
         if not self._bottom_panel.display:
             return
-        entry = self._entry
-        if entry is None:
+        if self._entry is None:
             content = Content("")
-        elif self._placeholder.display:
-            content = status_text.render_changes_panel(fleet, entry, width, lambda _width: Content(""))
         else:
-            self._recent_messages.load_if_outdated(entry)
-            format_messages = partial(self._format_recent_messages, entry)
-            content = status_text.render_changes_panel(fleet, entry, width, format_messages)
+            content = status_text.render_changes_panel(fleet, self._entry, width, self._format_last_exchange)
         self._bottom_panel.set_content(content)
 
-    def _format_recent_messages(self, entry: AgentListEntry, width: int) -> Content:
-        messages = self._recent_messages.list_messages(entry)
-        return wording.format_recent_messages(messages, self._machine_state.now(), width)
+    def _draw_exchange_line(self, state: PaneState) -> None:
+        """Name the last exchange in the pane's last row, unless an entered view or a question needs that row."""
+        line = self._exchange_line
+        exchange = self._last_exchange
+        entry = self._entry_with_mail
+        if exchange is None or entry is None or self.view.is_typing:
+            line.display = False
+            return
+        if self._is_watched:
+            exchange.load_if_outdated(entry)
+        text = self._format_last_exchange(state.width)
+        # The row stays while the next agent's mail is loaded, so that moving the cursor causes no needless layout.
+        is_wanted = bool(text) or (line.display and exchange.is_loading(entry))
+        line.display = is_wanted and self._has_row_to_spare(state)
+        line.set_content(text)
+
+    def _has_row_to_spare(self, state: PaneState) -> bool:
+        if self.is_entered or self._bottom_panel.display:
+            return False
+        if self.shows_result and state.entry and state.entry.state is State.BLOCKED:
+            return False  # the question is part of the result, which lists the messages itself
+        other_rows = self.size.height - self._count_top_rows() - _EXCHANGE_ROWS
+        return self._question_placer.count_question_rows(state) < other_rows
+
+    @property
+    def _entry_with_mail(self) -> AgentListEntry | None:
+        """The shown agent, if it has an address and its machine can be asked."""
+        entry = self._entry
+        return entry if entry and entry.agent.address and not self._machine_state.outage else None
+
+    def _format_last_exchange(self, width: int) -> Content:
+        entry = self._entry_with_mail
+        if self._last_exchange is None or entry is None:
+            return Content("")
+        return self._last_exchange.format_line(entry, width - _PADDING)
 
     def _draw_divider(self, thick_rows: range) -> None:
         """Draw the line at the pane's left edge. `thick_rows` are rows of the window."""

@@ -123,6 +123,24 @@ class QuestionPlacer:
             self._question_view.moved_at = monotonic()
         return placed
 
+    def count_question_rows(self, state: PaneState) -> int:
+        """Return how many rows are enough for the agent's open question, however it is shown; 0 if it has none."""
+        if state.entry is None or state.entry.state is not State.BLOCKED:
+            return 0
+        request, dialog, _ = self._find_open_question(state)
+        if request:
+            return self._question_view.count_rows_needed_for_question(request, state.width)
+        if dialog and not dialog.question.is_cut:
+            footer = render_answer_hints_below_dialog(dialog.question, state.width)
+            rewrapped_rows = self._question_view.count_rows_needed_for_question(dialog.question, state.width)
+            return max(len(dialog.rows) + len(footer), rewrapped_rows)
+        # The question may be anywhere on the agent's screen, or in the note that stands below it or in its place.
+        screen = self._terminal.current_snapshot
+        screen_lines = self._terminal.fit_screen_rows(range(screen.lines)) if screen else ()
+        note = _format_note_below_conversation(state.machine.fleet, state.entry, state.machine.now())
+        note_rows = note.get_height({}, state.width - 1) + _GAP_ROWS
+        return sum(not line.is_blank for line in screen_lines) + note_rows
+
     def _arrange_views(self, state: PaneState) -> PlacedQuestion:
         fleet = state.machine.fleet
         now = state.machine.now()

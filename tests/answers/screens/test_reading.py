@@ -16,7 +16,7 @@ from sot_tui.screens.terminals.question_placement import PaneState
 from sot_tui.screens.terminals.view import TerminalView
 from tests.answers.screens.opening import hold_replies, showing
 from tests.answers.screens.test_requests import ASKED, asking
-from tests.support.screens.fleets import NOW, sample_messages
+from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene, open_scene, permission_dialog, terminal
 
 pytestmark = pytest.mark.guard
@@ -130,10 +130,6 @@ async def test_dialog_cannot_be_answered_if_its_agent_or_terminal_may_have_moved
         assert redraw(one, "api-box").question
         pane.view.detach_viewer()
         assert redraw(one, "api-box").question is None
-
-        pane._recent_messages._owner = "another agent"
-        pane._recent_messages._messages = sample_messages()
-        assert "numbers please" not in pane._format_recent_messages(state.find_agent_list_entry("api-box"), 80).plain
 
 
 @pytest.mark.parametrize(

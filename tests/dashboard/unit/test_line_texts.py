@@ -18,7 +18,7 @@ from sot_tui.screens.widgets.lines import fit_span
 from sot_tui.screens.widgets.top_bar import TopBar
 from sot_tui.screens.window_state import DashboardState
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock, draw, make_read_only
-from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, agents, entry, fleet, inbox_message
+from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, agents, entry, fleet
 from tests.support.screens.night import Night
 from tests.support.screens.scenes import Scene
 
@@ -205,7 +205,6 @@ async def test_line_with_an_unreadable_inbox_is_listed_and_says_so():
         lambda text: fit_span(text, 40).text,
         lambda text: show.format_with_hanging_indent("Task", text, 60, 6).plain,
         lambda text: show.fill_markup_template("[b]$name[/]", name=text).plain,
-        lambda text: wording.format_recent_messages([inbox_message(1, text, text, 5)], NOW, 90).plain,
     ],
 )
 def test_escape_in_text_is_shown_as_a_symbol(render):

@@ -38,6 +38,7 @@ from sot_tui.engine.client import (
     ListBranches,
     ListFolders,
     ListShellWarnings,
+    ListThreads,
     LoadDrafts,
     LockRecoveryResult,
     LockRecoveryStatus,
@@ -52,6 +53,7 @@ from sot_tui.engine.client import (
     ReadInbox,
     ReadProjectQuestion,
     ReadTerminalDialog,
+    ReadThread,
     RegistryAndInboxLockStates,
     ResumeCommandLine,
     SavedDraft,
@@ -63,6 +65,9 @@ from sot_tui.engine.client import (
     StartRowResult,
     TerminalDialogContent,
     TerminalUnavailable,
+    ThreadList,
+    ThreadPage,
+    ThreadSummary,
 )
 from sot_tui.engine.commands import HANDLERS, CommandContext
 from sot_tui.engine.core import EngineCore
@@ -322,7 +327,11 @@ class FakeClient:
         self.fleet = shown
         self.moment = NOW
         self.commands: list[Command[object]] = []
+        self.messages = sample_messages()
+        """The messages of all threads, oldest first."""
         self.answers: dict[type, object] = {
+            ListThreads: self._list_threads,
+            ReadThread: self._read_thread,
             ReadInbox: MessagePage("operator-box", sample_messages(), 4),
             SendMessage: CommandOutcome(succeeded=True, message="filed -> @Docs-box"),
             ClearStaleRegistryLock: LockRecoveryResult(
@@ -385,6 +394,22 @@ class FakeClient:
             newest = tuple(replace(message, inbox=command.handle) for message in matching[-command.newest :])
             return cast("T", replace(answer, handle=command.handle, messages=newest, batch=7 if command.poll else 0))
         return cast("T", answer)
+
+    def _is_new_to_user(self, message: InboxMessage) -> bool:
+        return message.inbox == self.fleet.operator and not message.opened
+
+    async def _list_threads(self, command: ListThreads) -> ThreadList:
+        summaries = []
+        for thread, latest in {message.thread: message for message in self.messages}.items():
+            if command.party in {"", latest.inbox, *thread.parties}:
+                new = [message for message in filter(self._is_new_to_user, self.messages) if message.thread == thread]
+                unread = sum(message.kind is MessageKind.DIRECTED for message in new)
+                summaries.append(ThreadSummary(thread, latest, unread, has_unshown=bool(new)))
+        return ThreadList(tuple(summaries))
+
+    async def _read_thread(self, command: ReadThread) -> ThreadPage:
+        messages = (message for message in self.messages if message.thread == command.thread)
+        return ThreadPage(tuple(replace(message, opened=not self._is_new_to_user(message)) for message in messages))
 
     async def _run_real_handler(self, command: Command[Any]) -> object:
         self._core = self._core or EngineCore(get_current_comm_home(), os.environ, self.fleet)
