@@ -50,7 +50,7 @@ def test_read_only_dashboard_shows_the_comm_home_and_changes_no_byte(
     terminal.until(lambda: terminal.has_text("this dashboard was opened read-only (--readonly)"), "it says so")
     terminal.until(lambda: terminal.has_text("✓ ready finished"), "the fleet")
     terminal.press("d", "z", "Enter")
-    terminal.until(lambda: terminal.has_text("Messages to ready"), "its mail")
+    terminal.until(lambda: terminal.has_text("Messages of ready"), "its mail")
     terminal.press("Escape")
     terminal.until(lambda: terminal.has_text("✓ ready finished"), "back in the nav")
     terminal.press("l")

@@ -120,18 +120,23 @@ def test_reading_and_answering_mail_moves_the_cursor_past_it_and_files_the_answe
         terminal.press("r")
     else:
         terminal.click("r reply")
-    terminal.until(lambda: terminal.has_text("Reply to @anna"), "the answer")
-    terminal.until(lambda: terminal.has_text("@anna is online"), "that it will get there")
+    terminal.until(lambda: terminal.has_text("Enter sends"), "the answer")
+    terminal.until(lambda: terminal.has_text("to anna"), "its recipient")
     terminal.type("the worktree")
     terminal.until(lambda: re.search(r"(?<!or )the worktree", terminal.text()), "what is typed")
     if way == "keys":
         terminal.press("C-s")
     else:
-        terminal.click("Send", beside="Save draft")
+        terminal.click("^s send")
     terminal.until(lambda: terminal.has_text("Delivered to @anna"), "the outcome")
     (line,) = read_inbox(comm_home, "anna")
     assert (line["from"], line["to"]) == (ME, "anna")
-    assert str(line["msg"]).endswith("> main or the worktree?\n\nthe worktree")
+    assert line["msg"] == "the worktree"
+    if way == "keys":
+        terminal.press("Escape")
+    else:
+        terminal.click("esc ")
+    terminal.wait_for_text("r reply")
     if way == "keys":
         terminal.press("Escape")
     else:

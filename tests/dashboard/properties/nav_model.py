@@ -115,17 +115,10 @@ class Mailbox:
     """The number of lines that the cursor has passed."""
     broken: bool = False
     """Whether the inbox's path is something other than a file."""
-    unopened: list[str] = field(default_factory=list)
-    """The timestamps of messages that were listed for the user but not opened. Always empty for an agent."""
-
-    def list_all(self, handle: str) -> None:
-        """Move the cursor to the end, as listing the user's inbox does. Messages to `handle` stay unopened."""
-        self.unopened += self._unread_timestamps(handle)
-        self.shown = len(self.lines)
 
     def unread(self, handle: str) -> tuple[int, str]:
-        """Return the number of unread or unopened messages from others to `handle`, and the oldest one's timestamp."""
-        timestamps = [*self.unopened, *self._unread_timestamps(handle)]
+        """Return the number of unread messages from others to `handle`, and the oldest one's timestamp."""
+        timestamps = self._unread_timestamps(handle)
         return len(timestamps), timestamps[0] if timestamps else ""
 
     def _unread_timestamps(self, handle: str) -> list[str]:

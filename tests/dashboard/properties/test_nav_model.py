@@ -31,8 +31,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list import agent_list
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.mail import message_list
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines
 from sot_tui.screens.widgets.lines import LineList
@@ -494,7 +493,7 @@ class Play:
         world.entries[handle] = entry
 
     async def opens(self) -> str:
-        """Open the mail of the selected handle, and close it: the person's own inbox is read then."""
+        """Open the mail of the selected handle, and close it at once, which leaves every message unread."""
         handle = self.world.selected
         world = self.world
         if handle is None:
@@ -504,17 +503,15 @@ class Play:
         box = world.box(handle)
         if handle != world.operator:
             self.view(handle)
-        elif world.readable and not box.broken:
-            box.list_all(handle)
         shut = box.broken or (handle == world.operator and not world.readable)
         await self.pilot.press("enter")
-        await self.until(lambda: isinstance(self.app.screen, InboxScreen), "the mail is open")
-        index = self.app.screen.query_one("#index", LineList)
+        await self.until(lambda: isinstance(self.app.screen, MessagesScreen), "the mail is open")
+        index = self.app.screen.query_one("#threads", LineList)
         await self.until(lambda: index.line_keys or not box.lines or shut, "it is listed")
         await self.pilot.pause()
         await self.pilot.press("escape")
         await self.until(lambda: self.app.screen is self.nav, "the nav is back")
-        return f"the mail of {handle} is read"
+        return f"the mail of {handle} is opened"
 
     async def sets_aside(self) -> str:
         if self.random.random() < 0.5:
@@ -774,7 +771,7 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
 @pytest.fixture(autouse=True)
 def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
     """In an hour that passes within seconds, whoever closes their mail at once has opened nothing."""
-    monkeypatch.setattr(message_list, "MARK_OPENED_SECS", float("inf"))
+    monkeypatch.setattr("sot_tui.screens.mail.shown.DWELL_SECS", float("inf"))
     monkeypatch.setattr(lines, "CLICK_GRACE_SECS", 0.0)  # and a click comes as soon as the lines have moved
     monkeypatch.setattr(agent_list, "HOLD_SECS", 0.0)
 

@@ -19,17 +19,20 @@ from sot_tui.engine import client as commands
 from sot_tui.engine.client import (
     CommandOutcome,
     InboxMessage,
+    ListThreads,
     LoadDrafts,
     MailSearchResult,
     MessageBody,
     MessageKind,
-    MessagePage,
-    ReadInbox,
     ReadMessage,
+    ReadThread,
     SavedDraft,
     SavedDraftList,
     SearchMail,
     SendMessage,
+    ThreadList,
+    ThreadPage,
+    ThreadSummary,
 )
 from sot_tui.fleet.values import (
     Fleet,
@@ -46,13 +49,14 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs import palette
 from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.mail.mail_search import MailSearchScreen
+from sot_tui.screens.mail.listings import SearchResults
 from sot_tui.screens.terminals import remote_row
 from sot_tui.screens.widgets.lines import LineList
 from tests.answers.screens.opening import showing
 from tests.dashboard.unit.test_show import HOSTILE
-from tests.support.screens.fleets import NOW, FakeClient, agents, entry, fleet
+from tests.support.screens.fleets import NOW, FakeClient, agents, entry, fleet, inbox_message
 from tests.support.screens.pilot import render_screen_lines
+from tests.support.screens.real_engine import OpenDashboard
 from tests.support.screens.scenes import Scene, open_scene, press, terminal
 
 if TYPE_CHECKING:
@@ -115,22 +119,30 @@ async def test_list_columns_stay_aligned_with_hostile_text_everywhere(width: int
         assert app.is_running
 
 
+async def wait_for_page(pilot: Pilot[None]) -> None:
+    app = pilot.app
+    opened = OpenDashboard(None, app.machine_state.client, app, pilot)
+    await opened.until(lambda: app.screen is not app.nav and app._keys.is_empty and app.screen.pane.view.page.messages)
+
+
 @TEXTS
 async def test_hostile_text_in_mail_has_no_effect(text: str) -> None:
     letters = (
         InboxMessage(1, MessageKind.DIRECTED, text, text, text, text, text, read=False),
         InboxMessage(2, MessageKind.UNPARSED, "", "", "", text, "", read=True),
+        inbox_message(3, "Docs-box", text, 5),
     )
     client = FakeClient(fleet())
-    client.answers[ReadInbox] = MessagePage("Docs-box", letters, 2, notes=(text,))
+    summaries = tuple(ThreadSummary(letter.thread, letter) for letter in letters)
+    client.answers[ListThreads] = ThreadList(summaries, notes=(text,))
+    client.answers[ReadThread] = ThreadPage(letters, notes=(text,))
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
-        await pilot.press("enter")
-        await pilot.pause()
-        painted(pilot)
-        await pilot.press("j", "r")
-        await pilot.pause()
-        painted(pilot)
+        for key in ("enter", "j", "j", "g", "r"):
+            await pilot.press(key)
+            await wait_for_page(pilot)
+            painted(pilot)
+        assert app.screen.pane.reply.field.has_focus
         assert app.is_running
 
 
@@ -146,6 +158,7 @@ async def test_hostile_text_in_search_sent_mail_and_threads_has_no_effect(text: 
         ),
     )
     client = FakeClient(fleet())
+    client.messages = letters
     client.answers[SearchMail] = MailSearchResult(letters, notes=(text,))
     client.answers[ReadMessage] = MessageBody(text, 10 * len(text) + 1, error=text)
     app = SotApp(client)
@@ -153,15 +166,15 @@ async def test_hostile_text_in_search_sent_mail_and_threads_has_no_effect(text: 
         await pilot.press("enter")
         for keys in (("s",), ("t",), ("enter",), ("escape", "slash", "x")):
             await pilot.press(*keys)
-            await pilot.pause()
+            await wait_for_page(pilot)
             painted(pilot)
         while SearchMail(("x",)) not in client.commands:
             await pilot.pause(0.05)
         await pilot.press("enter", "j", "y")
         await pilot.pause()
         painted(pilot)
-        assert isinstance(app.screen, MailSearchScreen)
-        assert app.screen.query_one("#index", LineList).line_keys
+        assert isinstance(app.screen.listing, SearchResults)
+        assert app.screen.query_one("#threads", LineList).line_keys
 
 
 @TEXTS

@@ -63,7 +63,7 @@ async def test_keys_follow_the_selected_line() -> None:
     ids=["a row", "a shell", "a run that is over", "a handle without a row"],
 )
 async def test_keys_of_the_selected_line_get_room_in_a_small_window(key: str, first: str) -> None:
-    app = SotApp(FakeClient(fleet_with_rows()))
+    app = SotApp(FakeClient(fleet_with_rows(mail={})))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()
         app.nav.select(key)

@@ -15,7 +15,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.fleet.values import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from tests.support.screens.real_engine import HOST, OpenDashboard, entry, hold_lock, kill, put_entries
 
 if TYPE_CHECKING:
@@ -139,7 +139,7 @@ async def test_mail_of_the_user_is_shown_without_moving_the_cursor_if_another_da
         assert isinstance(inbox.append_lines(home, "operator-box", line), inbox.MessagesAppended)
         await opened.until(lambda: opened.fleet.get_mail("operator-box").unread == 1)
         await opened.click_top_bar("message")
-        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))
+        await opened.until(lambda: isinstance(opened.app.screen, MessagesScreen))
         await opened.until(lambda: "hello there" in opened.screen_text())
         await opened.pilot.pause()
         assert not (comm_home / "read" / "operator-box.cursor").exists()

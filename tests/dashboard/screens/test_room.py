@@ -18,7 +18,7 @@ from sot_tui import screens
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
@@ -83,7 +83,7 @@ async def test_closed_screen_releases_what_was_rendered_for_it() -> None:
         for _ in range(4):
             await pilot.press("enter")
             await pilot.pause()
-            assert isinstance(app.screen, InboxScreen)
+            assert isinstance(app.screen, MessagesScreen)
             await pilot.press("escape")
             await pilot.pause()
             assert isinstance(app.screen, AgentListScreen)

@@ -22,7 +22,9 @@ BEHIND = (
     "sot_tui.comm.inbox",
     "sot_tui.engine.service",
     "sot_tui.screens.mail.compose",
-    "sot_tui.screens.mail.mail",
+    "sot_tui.screens.mail.names",
+    "sot_tui.screens.mail.screen",
+    "sot_tui.screens.terminals.last_exchange",
     "watchfiles",
 )
 """What no first frame needs."""

@@ -16,8 +16,8 @@ from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
-from sot_tui.screens.mail.mail import InboxScreen
-from tests.support.screens.mail_fixtures import STALE, index, mail_to, wait_for_screen
+from sot_tui.screens.mail.screen import MessagesScreen
+from tests.support.screens.mail_fixtures import STALE, body, index, mail_to, wait_for_screen
 from tests.support.screens.real_engine import (
     HOST,
     OpenDashboard,
@@ -39,7 +39,7 @@ ROOMY = (240, 60)
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SCREENS = [
     pytest.param(None, None, "Keys in the list of agents", id="nav"),
-    pytest.param("m", InboxScreen, "Keys in messages", id="mail"),
+    pytest.param("m", MessagesScreen, "Keys in messages", id="mail"),
     pytest.param("l", LocksScreen, "Keys in the list of locks", id="locks"),
     pytest.param("e", EventsScreen, "Keys in the event log", id="events"),
 ]
@@ -184,14 +184,15 @@ async def test_read_only_dashboard_shows_mail_and_refuses_its_writing_keys(comm_
             await opened.pilot.press("enter")
         else:
             await opened.click_line("ready", times=2)
-        await wait_for_screen(opened, InboxScreen)
+        await wait_for_screen(opened, MessagesScreen)
         await opened.until(lambda: len(index(opened).line_keys) == 1)
-        assert "they stay unread" in opened.widget_text("#mail-title")
+        await opened.until(lambda: "hello" in body(opened))
+        assert "ready has not read" in body(opened)
         for key, label in (("r", "reply"), ("c", "new message"), ("b", "to all"), ("o", "editor")):
             opened.app.dashboard.last_outcome = None
             await refused(opened, key, label)
             await opened.until(lambda: opened.widget_text("#message") == ONLY_LOOKS)
-            assert isinstance(opened.app.screen, InboxScreen)
+            assert isinstance(opened.app.screen, MessagesScreen)
         assert not list((comm_home / "read").iterdir())
         assert entry(home, "ready")["done"] is True
 

@@ -30,7 +30,7 @@ from sot_tui.screens.list.pane_actions import PaneActions
 from sot_tui.screens.list.replying import ReplyActions
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.mail.compose import ComposeScreen
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import AgentPicker, DraftsScreen
 from sot_tui.screens.prompts.queue_dialog import PromptQueueDialog
 from sot_tui.screens.reviews.comment_actions import CommentActions
@@ -52,7 +52,7 @@ WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", 
 SCREENS: dict[KeyContext, type[BaseScreen[Any]]] = {
     KeyContext.AGENTS: AgentListScreen,
     KeyContext.CHANGES: ChangesScreen,
-    KeyContext.MESSAGES: InboxScreen,
+    KeyContext.MESSAGES: MessagesScreen,
     KeyContext.COMPOSE: ComposeScreen,
     KeyContext.DRAFTS: DraftsScreen,
     KeyContext.CONFIRM: ConfirmDialog,

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.terminals.heading import format_pane_header
 from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import joined_dashboard
@@ -47,7 +47,7 @@ async def test_mail_takes_no_line_until_there_is_a_message_but_m_opens_it(comm_h
         assert not opened.lines.line_keys
         assert opened.widget_text("#keys").startswith("n new agent")
         await opened.pilot.press("m")
-        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen))
+        await opened.until(lambda: isinstance(opened.app.screen, MessagesScreen))
         await opened.pilot.press("escape")
         mail_to(opened.home, "operator-box", "hello")
         await opened.until(lambda: "◇ You" in opened.screen_text())

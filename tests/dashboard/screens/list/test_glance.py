@@ -40,9 +40,9 @@ def says(pilot: Pilot[None], selector: str) -> str:
     ("keys", "told", "untold"),
     [
         ((), "waiting for your answer", "has read it"),
-        (("m", "m"), "The agent has not read it yet", "waiting for your answer"),
-        (("m", "s"), "Not read yet.", "waiting for your answer"),
-        (("m", "slash", "down"), "that you have not opened", "waiting for your answer"),
+        (("m", "m"), "The agent has not read the message yet", "waiting for your answer"),
+        (("m", "s"), "the agent has read it", "waiting for your answer"),
+        (("m", "slash", "down"), "that you have not seen", "waiting for your answer"),
         (("u",), "Sending failed", "waiting for your answer"),
         (("l",), "locked for too long", "waiting for your answer"),
     ],
@@ -72,7 +72,7 @@ async def test_search_shows_a_broadcast_in_many_inboxes_as_one_line(comm_home: P
         await opened.pilot.press("m", "slash", *"numbers")
         await opened.until(lambda: "2 found" in opened.widget_text("#mail-title"))
         assert len(index(opened).line_keys) == 2
-        assert sum("all (9 inboxes)" in line for line in visible_index_lines(opened)) == 1
+        assert sum("@anna to all" in line for line in visible_index_lines(opened)) == 1
         await opened.pilot.press("enter", "g", "j")
         await opened.until(lambda: "numbers please" in body(opened))
 

@@ -6,7 +6,8 @@ from sot_tui.base.git.check import WorkDoubts
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from tests.dashboard.screens.list.test_morning import headings_of, rows_of
 from tests.reviews.test_round import Morning
-from tests.support.screens.fleets import NOW, unread_summary
+from tests.support.screens.fleets import NOW, inbox_message, unread_summary
+from tests.support.screens.mail_fixtures import body
 from tests.support.screens.night import TASKS, Night
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -73,13 +74,17 @@ async def test_empty_screen_teaches_lists_and_names_the_projects_own(tmp_path, m
         assert all(words in opened.screen_text() for words in ("Start an agent", hint, "M merges what you accept"))
 
 
-@pytest.mark.parametrize(("unread", "inboxes"), [(1, ["operator-box", "api-box"]), (0, ["api-box"])])
-async def test_key_for_messages_opens_what_the_top_bar_counts_and_then_the_agents(unread, inboxes):
+@pytest.mark.parametrize(("unread", "pages"), [(1, ["for the user", "for the agent"]), (0, ["for the agent"])])
+async def test_key_for_messages_opens_what_the_top_bar_counts_and_then_the_agents(unread, pages):
     scene = Scene({"api": "? make"})
+    scene.messages = (
+        inbox_message(1, "docs-box", "for the agent", 60, inbox="api-box"),
+        inbox_message(1, "docs-box", "for the user", 30, opened=not unread),
+    )
     scene.show(scene.fleet._replace(mail={**scene.fleet.mail, "operator-box": unread_summary(unread)}))
     async with open_scene(scene) as opened:
-        for handle in inboxes:
+        for text in pages:
             await press(opened, "m")
-            assert opened.app.screen.handle == handle
+            await opened.until(lambda text=text: text in body(opened), text)
         await press(opened, "escape")
         assert opened.app.screen is opened.nav

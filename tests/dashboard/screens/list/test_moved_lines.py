@@ -11,8 +11,7 @@ from sot_tui.fleet.values import RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.events import EventsScreen
-from sot_tui.screens.mail.mail import InboxScreen
-from sot_tui.screens.mail.mail_search import MailSearchScreen, SentMessagesScreen, ThreadListScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
@@ -79,10 +78,10 @@ async def test_click_counts_if_only_other_lines_have_moved(monkeypatch: pytest.M
     ("keys", "kind"),
     [
         (("e",), EventsScreen),
-        (("m",), InboxScreen),
-        (("m", "t"), ThreadListScreen),
-        (("m", "s"), SentMessagesScreen),
-        (("m", "slash"), MailSearchScreen),
+        (("m",), MessagesScreen),
+        (("m", "m"), MessagesScreen),
+        (("m", "s"), MessagesScreen),
+        (("m", "slash"), MessagesScreen),
         (("u",), DraftsScreen),
     ],
 )

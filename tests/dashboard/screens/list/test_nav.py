@@ -11,7 +11,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.fleet.values import State
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from tests.support.screens.real_engine import dashboard, entry, joined_dashboard, put_entries, put_row
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
@@ -117,9 +117,9 @@ async def test_double_click_opens_the_same_line_after_its_first_click_clears_don
     put_entries(comm_home, aa=DONE, bb=DONE)
     async with joined_dashboard(comm_home) as opened:
         await opened.click_line("aa", times=2)
-        await opened.until(lambda: isinstance(opened.app.screen, InboxScreen), "the mail")
-        assert isinstance(opened.app.screen, InboxScreen)
-        assert opened.app.screen.handle == "aa"
+        await opened.until(lambda: isinstance(opened.app.screen, MessagesScreen), "the mail")
+        assert isinstance(opened.app.screen, MessagesScreen)
+        assert opened.app.screen.listing.party == "aa"
         await opened.until(lambda: not opened.fleet.registry_entries["aa"].is_done, "and done is cleared")
         assert opened.fleet.registry_entries["bb"].is_done
 

@@ -149,7 +149,6 @@ REFUSALS = [
     ("row:ws-notes-41", "1", "shell in Notes is not asking anything"),
     ("Notes-box", "a", "Notes-box was started outside this dashboard"),
     ("MyRepo-box", "a", "Claude Code in MyRepo is still running"),
-    ("row:ws-notes-41", "m", "shell in Notes cannot get messages until it runs sot-tui join"),
     ("row:ws-notes-41", "r", "shell in Notes cannot get messages until it runs sot-tui join"),
     ("row:ws-notes-41", "y", "shell in Notes cannot get messages until it runs sot-tui join"),
     ("row:ws-notes-41", "d", "shell in Notes has no finished work to mark as seen"),

@@ -17,9 +17,9 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.mail.compose import ComposeScreen
-from sot_tui.screens.mail.mail import InboxScreen
+from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
-from tests.support.screens.mail_fixtures import STALE, wait_for_screen
+from tests.support.screens.mail_fixtures import STALE, body, mail_to, wait_for_screen
 from tests.support.screens.real_engine import entry, joined_dashboard, put_entries
 
 if TYPE_CHECKING:
@@ -134,7 +134,7 @@ async def test_mark_seen_clears_only_the_selected_done_and_explains_if_there_is_
         await opened.until(lambda: opened.widget_text("#message") == "busy has no finished work to mark as seen")
 
 
-@pytest.mark.parametrize("how", ["enter", "m", "the key line", "a double click"])
+@pytest.mark.parametrize("how", ["enter", "a double click"])
 async def test_opening_mail_marks_done_as_viewed_except_on_another_machine(comm_home: Path, how: str) -> None:
     home = put_entries(comm_home, aa=DONE, far={"host": "laptop", **DONE})
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -144,16 +144,33 @@ async def test_opening_mail_marks_done_as_viewed_except_on_another_machine(comm_
             if how == "a double click":
                 await opened.click_line(handle, times=2)
             else:
-                await opened.trigger_action("mouse" if how == "the key line" else "keys", how, "messages")
-            await wait_for_screen(opened, InboxScreen)
+                await opened.pilot.press(how)
+            await wait_for_screen(opened, MessagesScreen)
             screen = opened.app.screen
-            assert isinstance(screen, InboxScreen)
-            assert screen.handle == handle
+            assert isinstance(screen, MessagesScreen)
+            assert screen.listing.party == handle
             await opened.pilot.press("escape")
             await opened.until(lambda: opened.app.screen is opened.nav)
         await opened.until(lambda: "done" not in entry(home, "aa"))
         assert entry(home, "far") == far
         assert not list((comm_home / "read").glob("*.cursor")), "a look moves no cursor"
+
+
+@WAYS
+async def test_key_for_messages_opens_the_agents_exchange_and_leaves_its_turn_unseen(comm_home: Path, way: str) -> None:
+    home = put_entries(comm_home, aa=DONE, far={"host": "laptop", **DONE})
+    before = {handle: entry(home, handle) for handle in ("aa", "far")}
+    for handle in before:
+        mail_to(home, handle, f"hello {handle}")
+    async with joined_dashboard(comm_home, ROOMY) as opened:
+        for handle in before:
+            await choose(opened, handle)
+            await opened.trigger_action(way, "m", "messages")
+            await opened.until(lambda handle=handle: f"hello {handle}" in body(opened))
+            await opened.pilot.press("escape")
+            await opened.until(lambda: opened.app.screen is opened.nav)
+    assert {handle: entry(home, handle) for handle in before} == before
+    assert not list((comm_home / "read").glob("*.cursor")), "a look moves no cursor"
 
 
 @WAYS
