@@ -60,6 +60,18 @@ ROLES = {
     "website": Role("rests", "New prices", "Update the prices.", "prices.py", "All three plans show the new prices."),
 }
 """The role of the agent in each folder."""
+GIFT_CARD_EXCHANGE = (
+    (
+        "Gift cards change `Cart.total`. Does that clash with your coupons?\n\n"
+        "```python\ndef total(self) -> int:\n    return self.subtotal - self.gift_card\n```"
+    ),
+    (
+        "Take the coupon off first, or it discounts the card too:\n\n"
+        "```python\ndue = self.coupon.apply(self.subtotal)\nreturn max(0, due - self.gift_card)\n```"
+    ),
+    "Done, with a test. Merge my branch once CI passes.",
+)
+"""What the agents in shop-wt-checkout and shop write to each other, in turns."""
 USER_ADDRESS = "operator-box"
 TICK_SECS = 0.5
 ASK_AGAIN_SECS = 180.0
@@ -192,10 +204,14 @@ class SimulatedAgent:
         _, *parts = _MAIL.split(result.stdout)
         for sender, text in zip(parts[::2], parts[1::2], strict=True):
             unquoted = " ".join(_QUOTE.sub("", text).split())
-            self.log_step(f"Message from @{sender}", f"└ {unquoted}")
+            before_code, _, _ = unquoted.partition(" ```")
+            self.log_step(f"Message from @{sender}", f"└ {before_code}")
             self.has_read_mail = True
             if sender == USER_ADDRESS:
                 self.tasks.append((True, unquoted))
+            for message, reply in pairwise(GIFT_CARD_EXCHANGE):
+                if unquoted.startswith(message.partition("\n")[0]):
+                    self.commands.append(("send", f"@{sender}", reply))
         return True
 
     def show_input_box(self, seconds: float, *, working: bool = True) -> None:
@@ -430,9 +446,7 @@ def play_role(agent: SimulatedAgent, role: Role) -> None:
             agent.end_turn(role.text, status="")
         case "waits":
             agent.run_sot_tui_command("status", "waiting", role.text)
-            agent.run_sot_tui_command(
-                "send", "@shop-box", "Gift cards add a field to Cart. Merge my branch once CI passes."
-            )
+            agent.commands.append(("send", "@shop-box", GIFT_CARD_EXCHANGE[0]))
             agent.end_turn("Gift cards work. I am waiting for CI.", status="")
         case _:
             agent.end_turn(role.text, status="idle")

@@ -54,7 +54,6 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.overview import quote_title
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW
@@ -70,7 +69,6 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from textual.pilot import Pilot
-    from textual.widget import Widget
 
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
     from sot_tui.fleet.values import Fleet
@@ -175,21 +173,36 @@ class SampleMessage(NamedTuple):
     kind: MessageKind = MessageKind.DIRECTED
 
 
-LONG_MESSAGE = (
-    "Schema v3 is on main.\n\nPlease look at the migration before noon: it drops the column "
-    "`legacy_id`, and two readers still use it.\n\n> which readers?\n\n- shop, in `cart/load.py`\n- mobile, "
-    "in the order list\n\nI can keep the column for one more release if you say so."
+EXCHANGE = (
+    SampleMessage(
+        "billing-box",
+        "shop-box",
+        "Invoices are now split by tax rate. Can you give me a coupon's discount for each line?",
+        840,
+    ),
+    SampleMessage(
+        "shop-box",
+        "billing-box",
+        "Yes. It is in `cart.py` on my branch:\n\n```python\ndef discount_for(self, line: Line) -> int:\n"
+        "    return self.discount * line.cents // self.subtotal\n```",
+        660,
+    ),
+    SampleMessage("billing-box", "shop-box", "That loses a cent when 10.00 is spread over three lines.", 420),
+    SampleMessage(
+        "shop-box",
+        "billing-box",
+        "Fixed. The last line takes the rest:\n\n```python\nshares[-1] += self.discount - sum(shares)\n```",
+        240,
+    ),
 )
-REPLY = "Please keep it for one more release."
+REPLY = "Please add a test for that cent."
 READ_MESSAGES = (
     SampleMessage("docs-box", USER_ADDRESS, "Which version do the reference pages describe, 2 or 3?", 86_000),
     SampleMessage("parser-box", USER_ADDRESS, "Tokens are read twice as fast now", 8_000),
     SampleMessage("shop-box", "", "Going down for CI, back in ten minutes", 1_500, MessageKind.BROADCAST),
+    *EXCHANGE,
 )
-UNREAD_MESSAGES = (
-    SampleMessage("billing-box", USER_ADDRESS, LONG_MESSAGE, 240),
-    SampleMessage("mobile-box", USER_ADDRESS, "Which branch shall I release, main or next?", 130),
-)
+UNREAD_MESSAGES = (SampleMessage("mobile-box", USER_ADDRESS, "Which branch shall I release, main or next?", 130),)
 
 
 class FixedMachineInfo(SystemProcessInfo):
@@ -236,9 +249,10 @@ class SampleData:
         registry.update_registry(self.home, self._register_agents, registry.RegistryLockTimeout.RULED)
         for message in READ_MESSAGES:
             self._deliver_message(message)
-        batch = inbox.read_unread_batch(self.home, USER_ADDRESS)
-        if isinstance(batch, inbox.UnreadMessageBatch):
-            inbox.save_read_position(self.home, USER_ADDRESS, batch)
+        for address in {message.to or USER_ADDRESS for message in READ_MESSAGES}:
+            batch = inbox.read_unread_batch(self.home, address)
+            if isinstance(batch, inbox.UnreadMessageBatch):
+                inbox.save_read_position(self.home, address, batch)
         for message in UNREAD_MESSAGES:
             self._deliver_message(message)
 
@@ -318,9 +332,6 @@ class DashboardDriver:
         row, line = next((row, line) for row, line in enumerate(self.text.splitlines()) if text in line)
         await self.pilot.click(offset=(line.index(text), row))
 
-    def find_widget(self, selector: str) -> Widget:
-        return self.pilot.app.screen.query_one(selector)
-
     async def wait_until(self, condition: Callable[[], object], description: str) -> None:
         """Wait until a condition is true and the screen has been repainted."""
         deadline = time.monotonic() + DEADLINE_SECS
@@ -398,26 +409,13 @@ async def show_agent_list(driver: DashboardDriver) -> None:
     await driver.wait_until(lambda: "1 2 3 answer" in driver.text, "the question")
 
 
-def _open_message_contains(driver: DashboardDriver, text: str) -> bool:
-    message_pane = driver.find_widget("#letter-text")
-    return text in "".join(line.text for line in message_pane.render_lines(message_pane.size.region))
-
-
-async def show_inbox(driver: DashboardDriver) -> None:
-    """Show the user's inbox with a new message open, after opening the older ones above it."""
-    await driver.select_agent(USER_ADDRESS)
+async def show_exchange(driver: DashboardDriver) -> None:
+    """Show what two agents have written to each other, below the user's unread conversation in the list."""
+    await driver.select_agent("billing-box")
     await driver.pilot.press("m")
-    await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, MessagesScreen), "the mail")
-    index = driver.find_widget("#index")
-    message_pane = driver.find_widget("#letter-text")
-    for text in ("reference pages describe", "twice as fast", "ten minutes"):
-        await driver.wait_until(partial(_open_message_contains, driver, text), text)
-        await driver.pilot.press("enter")
-        await driver.wait_until(lambda: message_pane.has_focus, "the message pane")
-        await driver.pilot.press("escape")
-        await driver.wait_until(lambda: index.has_focus, "the index")
-        await driver.pilot.press("j")
-    await driver.wait_until(lambda: "I can keep" in driver.text, "the message")
+    await driver.wait_until(lambda: driver.shows("main or next?") and driver.shows("conversations"), "the mail")
+    await driver.pilot.press("j")
+    await driver.wait_until(lambda: driver.shows("sum(shares)") and driver.shows("from You to"), "the exchange")
 
 
 async def show_lock_recovery(driver: DashboardDriver) -> None:
@@ -475,7 +473,7 @@ async def show_morning(driver: DashboardDriver) -> None:
 STILLS = {
     "merge-queue": Still(show_merge_queue, store_merges),
     "morning": Still(show_morning, prepare_morning, (130, 28)),
-    "mail": Still(show_inbox),
+    "mail": Still(show_exchange),
     "recover": Still(show_lock_recovery),
 }
 
@@ -493,8 +491,8 @@ async def record_day() -> list[Frame]:
 
     async with open_dashboard(SIZE) as driver:
         pilot = driver.pilot
-        await show_inbox(driver)
-        frames.append(driver.capture("Agents write to each other and to you. Press m to read your mail.", 3))
+        await show_exchange(driver)
+        frames.append(driver.capture("Agents write to each other and to you. Press m to read along.", 3))
         await pilot.press("r")
         await driver.wait_until(lambda: isinstance(pilot.app.focused, TextArea), "the reply")
         cast("TextArea", pilot.app.focused).cursor_blink = False
