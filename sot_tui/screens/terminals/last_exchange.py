@@ -52,7 +52,10 @@ class LastExchange:
             self._listing = Conversations(machines, party=entry.agent.address)
             self._requested_mail.clear()
         for machine in machines:
-            if machine.outage or machine in self._busy_machines:
+            if machine.outage:
+                self._requested_mail.pop(machine, None)  # its last answer may have been lost
+                continue
+            if machine in self._busy_machines:
                 continue
             mail = machine.fleet.mail
             requested = self._requested_mail.get(machine)

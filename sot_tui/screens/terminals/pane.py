@@ -154,11 +154,15 @@ class AgentPane(Horizontal):
         row = entry.agent.row if entry and should_connect else None
         self.view.switch_to_agent_terminal(row, machine.client)
         self._choose_view_and_redraw()
-        if self._last_exchange is None and any(inbox.total for inbox in machine.fleet.mail.values()):
+        if self._last_exchange is None and self._is_there_any_mail():
             self.call_after_refresh(self._start_following_mail)
         # A session that runs outside our terminals can only be shown as a conversation.
         if any(session.transcript and not session.row for session in machine.fleet.sessions.values()):
             self.conversation.preload_renderer_in_background()
+
+    def _is_there_any_mail(self) -> bool:
+        machines = self._machine_state.dashboard.machines.values()
+        return any(inbox.total for machine in machines for inbox in machine.fleet.mail.values())
 
     def _start_following_mail(self) -> None:
         from sot_tui.screens.terminals.last_exchange import LastExchange  # noqa: PLC0415  (not in the first frame)

@@ -125,7 +125,7 @@ async def test_line_resizes_no_agent_and_leaves_while_the_user_types(size):
 @pytest.mark.parametrize("is_reported", [True, False], ids=["request", "dialog"])
 async def test_line_gives_its_row_to_a_question_that_needs_it(is_reported):
     has_line = set()
-    for length in range(6, 12):
+    for length in range(8, 13) if is_reported else range(3, 9):
         command = "\n   ".join(f"make step{number}" for number in range(length))
         scene = Scene({"api": f"? {command}"})
         if is_reported:
