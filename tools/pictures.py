@@ -411,7 +411,7 @@ async def show_agent_list(driver: DashboardDriver) -> None:
 
 async def show_exchange(driver: DashboardDriver) -> None:
     """Show what two agents have written to each other, below the user's unread conversation in the list."""
-    await driver.select_agent("billing-box")
+    await driver.select_agent(make_terminal_agent_id("billing"))
     await driver.pilot.press("m")
     await driver.wait_until(lambda: driver.shows("main or next?") and driver.shows("conversations"), "the mail")
     await driver.pilot.press("j")
@@ -487,6 +487,7 @@ async def record_day() -> list[Frame]:
         await driver.click_text("Broken links")
         await driver.wait_until(lambda: driver.shows("as seen") and driver.shows("none broken"), "the cleared turn")
         await driver.wait_until(lambda: not driver.shows("1 finished"), "the new count")
+        await driver.wait_until(lambda: driver.shows("To you:"), "its last exchange")
         frames.append(driver.capture("A click on a finished agent marks its turn as seen.", 3))
 
     async with open_dashboard(SIZE) as driver:
