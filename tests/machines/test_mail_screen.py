@@ -163,6 +163,22 @@ async def test_reply_to_the_far_side_of_an_exchange_goes_through_the_hub(comm_ho
         assert [line["from"] for line in read_inbox(far, "api")] == ["web", ME]
 
 
+async def test_found_message_is_listed_once_and_shown_with_the_other_half(comm_home, far, other_machines):
+    twin = other_machines.add("twin")
+    twin.set_login(SOT_COMM_HOME=str(comm_home))
+    deliver(far, "web", "api", {"ping": 1})
+    deliver(comm_home, "api", "web", {"pong": 2})
+    async with dashboard(comm_home) as opened:
+        await wait_for_machine(opened)
+        await wait_for_machine(opened, "twin")
+        await opened.until(lambda: "operator-twin" in opened.fleet.mail, "one registry")
+        screen = await open_messages(opened)
+        await opened.pilot.press("slash", *"pong")
+        await opened.until(lambda: screen.listing.terms == ("pong",) and not screen.listing.pending, "the search")
+        assert list_previews(opened) == ["pong"]
+        await opened.until(lambda: list_page(opened) == ["ping", "pong"], "both halves")
+
+
 HALVES = {
     "alternating": (range(0, 60, 2), range(1, 60, 2)),
     "lopsided": (range(60), [0, 30, 70]),

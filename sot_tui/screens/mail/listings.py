@@ -8,12 +8,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.plurals import pluralize
-from sot_tui.comm.threads import BroadcastCopy, group_broadcast_copies
+from sot_tui.comm.threads import group_broadcast_copies
 from sot_tui.engine.client import InboxMessage, ListThreads, MessageKind, SearchMail, ThreadList
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.mail import engine_calls, fate
 from sot_tui.screens.mail.names import AddressBook
-from sot_tui.screens.mail.threads import ListedThread, combine_threads
+from sot_tui.screens.mail.threads import ListedThread, combine_hits, combine_threads
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -129,14 +129,10 @@ class _FoundMessages(Listing):
     def _set_hits(self, machine: MachineState, hits: Sequence[InboxMessage]) -> None:
         copies = (hit for hit in hits if hit.kind is MessageKind.BROADCAST)
         self._hits[machine] = [hit for hit in hits if hit.kind is not MessageKind.BROADCAST]
-        for by_inbox in group_broadcast_copies(copies, _describe_copy):
+        for by_inbox in group_broadcast_copies(copies, lambda copy: copy.as_copy):
             copy = by_inbox.get(machine.fleet.operator) or next(iter(by_inbox.values()))
             self._hits[machine].append(replace(copy, read=all(other.read for other in by_inbox.values())))
-        self.entries = [
-            ListedThread((holder,), hit.thread, hit, is_hit=True)
-            for holder, found in self._hits.items()
-            for hit in found
-        ]
+        self.entries = combine_hits(self._hits)
         self.entries.sort(key=lambda entry: (-entry.message.sent_at, entry.message.inbox, -entry.message.line))
 
 
@@ -175,7 +171,3 @@ class SentMessages(_FoundMessages):
     def describe(self) -> list[str]:
         unread = sum(not entry.message.read for entry in self.entries)
         return [pluralize(len(self.entries), "message"), f"{unread:,} not read yet"]
-
-
-def _describe_copy(copy: InboxMessage) -> BroadcastCopy:
-    return BroadcastCopy((copy.sender, copy.chars, copy.text), copy.sent_at, copy.inbox)

@@ -87,6 +87,17 @@ def combine_threads(lists: Mapping[MachineState, ThreadList]) -> list[ListedThre
     return [entry for namesakes in by_id.values() for entry in _join_halves(namesakes, folders)]
 
 
+def combine_hits(hits: Mapping[MachineState, Sequence[InboxMessage]]) -> list[ListedThread]:
+    """List each found message once, with all the machines that have a part of its thread."""
+    folders = _group_by_folder(hits)
+    entries = []
+    for folder in folders:
+        distinct = {hit.key: hit for machine in folder for hit in hits[machine]}
+        for hit in distinct.values():
+            entries += _join_halves([ListedThread(folder, hit.thread, hit, is_hit=True)], folders)
+    return entries
+
+
 def _group_by_folder(machines: Iterable[MachineState]) -> list[_Folder]:
     folders: list[list[MachineState]] = []
     for machine in machines:
