@@ -19,7 +19,7 @@ from math import nan
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import cursor, frames, inbox, questions
-from sot_tui.comm.threads import ThreadId, ThreadKind, identify_thread
+from sot_tui.comm.threads import CLOCK_SKEW_SECS, ThreadId, ThreadKind, identify_thread
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -36,8 +36,6 @@ _HOUR = slice(_END.start - len(b'","ts":"2000-01-01T00'), _END.start)
 _REPLY_TAGS = (f"[{questions.ANSWER} ".encode(), f"[{questions.UNANSWERED} ".encode())
 _REPLY_DELAY_SECS = 0.5
 """Added to a reply's time, so that it follows a question that was asked in the same second."""
-_CLOCK_SKEW_SECS = 86400.0
-"""A time further in the future is ignored. It would put all of its sender's later messages at their thread's end."""
 
 
 class InboxIndex:
@@ -86,7 +84,7 @@ class InboxIndex:
             if status.st_ino != self._inode or zlib.crc32(last_line) != self._last_line_crc:
                 self._clear()
             self._inode = status.st_ino
-            self._read_new_lines(descriptor, max(status.st_mtime, self._home.clock.now()) + _CLOCK_SKEW_SECS)
+            self._read_new_lines(descriptor, max(status.st_mtime, self._home.clock.now()) + CLOCK_SKEW_SECS)
             self.read_up_to = self._find_read_position(descriptor, cursor_data)
         self._fingerprint = fingerprint
 

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
     T = TypeVar("T")
 
+CLOCK_SKEW_SECS = 86400.0
+"""A time further in the future is ignored. It would put all of its sender's later messages at their thread's end."""
 BROADCAST_WINDOW_SECS = 60.0
 """Copies of one broadcast each have their own timestamp, and are filed within this many seconds."""
 _SENDER_CHARS = 100

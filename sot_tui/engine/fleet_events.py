@@ -190,7 +190,7 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
         old = fleet.get_mail(handle)
         # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.
         succeeded = new.count_status is MailCountStatus.COUNTED
-        kept = new._replace(unread=old.unread, oldest=old.oldest, total=old.total)
+        kept = new._replace(unread=old.unread, oldest=old.oldest, total=old.total, not_news=old.not_news)
         mail[handle] = new if succeeded else kept._replace(asked=old.asked, newest_at=old.newest_at)
     return fleet._replace(mail=MappingProxyType(mail))
 

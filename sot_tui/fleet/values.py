@@ -339,7 +339,7 @@ class InboxSummary(NamedTuple):
     waiting: int = 0
     """Messages to the user that a poll has listed but the user has not opened; 0 for other handles."""
     waiting_since: str = ""
-    """The timestamp of the oldest `waiting` message."""
+    """The timestamp of the oldest `waiting` message. Without any, that of the oldest news, if `oldest` may not be."""
     questions: tuple[PendingAgentRequest, ...] = ()
     """The open questions to the user, oldest first; empty for other handles."""
     not_news: int = 0

@@ -17,13 +17,14 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm import frames, inbox
+from sot_tui.comm import cursor, frames, inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.notify import pushing, services as notifications
 from sot_tui.engine.notify.pushing import PushService
 from sot_tui.engine.notify.services import NotificationServices
 from sot_tui.engine.service import Engine
+from sot_tui.fleet import opened_mail
 from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
 from sot_tui.notify import (
     decision_feed,
@@ -305,6 +306,22 @@ async def test_new_mail_is_pushed_once_and_existing_mail_is_not_even_after_a_res
     assert [(each["harness"], each["event"], each["reason"]) for each in log()] == [
         ("sot-tui", "Mail", "mail to the operator")
     ] * 3
+
+
+async def test_mail_that_was_read_ahead_of_the_cursor_is_not_pushed(comm_home: Path, topic: ScriptedNtfy) -> None:
+    home = put_entries(comm_home)
+    async with engine(home, topic):
+        await eventually(lambda: is_begun(home), "the first look")
+    mail(home, "to all", to="")
+    mail(home, "read")
+    _, read = Path(home.inbox_path(OPERATOR)).read_bytes().splitlines()
+    folder = Path(opened_mail.user_mail_folder(home, f"{os.environ['XDG_STATE_HOME']}/sot/tui"))
+    folder.mkdir(exist_ok=True)
+    (folder / "opened").write_text(opened_mail.OpenedMark(OPERATOR, 2, cursor.compute_line_checksum(read)).format())
+    mail(home, "new")
+    async with engine(home, topic):
+        await eventually(lambda: "new" in topic.bodies, "the push")
+    assert topic.bodies == ["new"]
 
 
 async def test_mail_push_is_not_sent_twice_if_the_engine_is_killed_while_sending(

@@ -24,6 +24,7 @@ from sot_tui.engine.checks.pushes import CheckPushes
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals.environment import agent_accounts
+from sot_tui.fleet import opened_mail
 from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import Fleet, MailCountStatus
@@ -392,7 +393,9 @@ class PushService:
             return self._are_answer_buttons_enabled and bool(questions.parse_question(scanned.line, handle))
 
         new_lines, fingerprints = self._find_new_inbox_lines(record, handle, total)
-        lines_to_push = [line for line in new_lines if not gets_push_with_buttons(line)]
+        opened = opened_mail.read_marks(self._home, paths.tui_state_folder(self._environ)) if new_lines else ()
+        unopened = (line for line in new_lines if opened_mail.OpenedMark(handle, *line.at) not in opened)
+        lines_to_push = [line for line in unopened if not gets_push_with_buttons(line)]
         return engine_pushes.queue_mail_pushes(record, handle, lines_to_push, fingerprints, self.host, now)
 
     def _add_waiting_agent_pushes(

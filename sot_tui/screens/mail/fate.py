@@ -23,9 +23,7 @@ _BUSY_REASONS = {
 
 def list_open_questions(book: AddressBook, asker: str, recipient: str) -> set[str]:
     """Return the ids of the questions from one address that the other has not answered."""
-    entry = book.find_entry(recipient)
-    machine = book.machine.dashboard.get_machine(entry) if entry else book.machine
-    mail = machine.fleet.get_mail(recipient)
+    mail = book.find_machine(recipient).fleet.get_mail(recipient)
     to_user = {question.id for question in mail.questions if question.session == asker}
     return to_user | {question.id for question in mail.asked if question.asker == asker}
 
@@ -49,7 +47,7 @@ def explain_why_unread(book: AddressBook, address: str) -> str:
     entry = book.find_entry(address)
     if entry is None:
         return "it is no longer in the list"
-    machine = book.machine.dashboard.get_machine(entry)
+    machine = book.find_machine(address)
     fleet = machine.fleet
     now = machine.now()
     agent = entry.agent

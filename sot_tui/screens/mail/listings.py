@@ -83,7 +83,7 @@ class Conversations(Listing):
                 self._ranks[entry.key] = 2
             elif machine.fleet.operator in fate.list_who_owes_an_answer(book, entry.thread):
                 self._ranks.setdefault(entry.key, 1)
-        self.entries = sorted(entries, key=lambda entry: (-self._ranks.get(entry.key, 0), -entry.message.sent_at))
+        self.entries = sorted(entries, key=lambda entry: (-self._ranks.get(entry.key, 0), -entry.sent_at))
 
     def describe(self) -> list[str]:
         unread = sum(entry.unread for entry in self.entries)
@@ -133,7 +133,7 @@ class _FoundMessages(Listing):
             copy = by_inbox.get(machine.fleet.operator) or next(iter(by_inbox.values()))
             self._hits[machine].append(replace(copy, read=all(other.read for other in by_inbox.values())))
         self.entries = combine_hits(self._hits)
-        self.entries.sort(key=lambda entry: (-entry.message.sent_at, entry.message.inbox, -entry.message.line))
+        self.entries.sort(key=lambda entry: (-entry.sent_at, entry.message.inbox, -entry.message.line))
 
 
 class SearchResults(_FoundMessages):

@@ -62,6 +62,10 @@ class AddressBook:
     def find_entry(self, address: str) -> AgentListEntry | None:
         return self._entries.get(address)
 
+    def find_machine(self, address: str) -> MachineState:
+        entry = self._entries.get(address)
+        return self.machine.dashboard.get_machine(entry) if entry else self.machine
+
     def look_up(self, address: str, at: float = 0.0) -> Party:
         """Return who has an address, or who had it at the time `at`."""
         if self.is_user(address):

@@ -245,12 +245,13 @@ def _find_unsent_draft(target: ReplyTarget) -> Draft | None:
 
 
 def _list_notes(book: AddressBook, draft: Draft, cells: int) -> list[Content]:
+    home = book.find_machine(draft.to)
     notes = []
     if draft.sending:
         notes.append(show.make_sanitized_content("Sending …", "$faint"))
     elif draft.send_error:
         notes.append(show.make_sanitized_content(f"{show.FAILED} Not delivered: {draft.send_error}", "b $error"))
-    elif warning := explain_why_not_online(book.machine.fleet, draft.to, book.machine.now()):
+    elif warning := explain_why_not_online(home.fleet, draft.to, home.now()):
         notes.append(show.make_sanitized_content(warning, "$warning"))
     if draft.about:
         about = show.make_sanitized_content(f"In reply to: {draft.about}", "$faint")

@@ -220,7 +220,7 @@ class MessagesScreen(BaseScreen[None]):
             if self._agent in entry.thread.parties and self.machine_state in entry.machines
         ]
         if of_agent:
-            return max(of_agent, key=lambda entry: entry.message.sent_at)
+            return max(of_agent, key=lambda entry: entry.sent_at)
         return candidates[0] if candidates else None
 
     def _want_thread(self, machine: MachineState, thread: ThreadId) -> None:

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 _MIN_REACH = 40
+_BODY_DELAY_SECS = 0.1
+"""The start of a long message is painted before the rest is fetched, which is not at all if the user moves on."""
 _SPARE_MESSAGES = 10
 """More messages are loaded when only this many are left beyond those in sight."""
 
@@ -150,6 +152,7 @@ class ThreadPane(Vertical):
 
     @work(group="body", exit_on_error=False)
     async def _load_body(self, machine: MachineState, message: InboxMessage) -> None:
+        await asyncio.sleep(_BODY_DELAY_SECS)
         body = await machine.client.run_command(ReadMessage(message))
         # Its rows are cached, so laying them out in a thread first keeps the keys responsive.
         await asyncio.to_thread(message_rows.lay_out_text, message.kind, body.text, self.view.text_cells)

@@ -16,7 +16,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.clock import format_timestamp
-from sot_tui.comm.threads import ThreadId, ThreadKind
+from sot_tui.comm.threads import CLOCK_SKEW_SECS, ThreadId, ThreadKind
 from sot_tui.engine.client import ThreadPage, ThreadStart
 from sot_tui.screens.mail import engine_calls
 
@@ -30,8 +30,6 @@ if TYPE_CHECKING:
 
     _Folder: TypeAlias = tuple[MachineState, ...]
     """The machines that use one message folder."""
-
-_CLOCK_SKEW_SECS = 86400.0
 
 
 class ListedThread(NamedTuple):
@@ -51,6 +49,10 @@ class ListedThread(NamedTuple):
     def key(self) -> str:
         own_part = self.message.key if self.is_hit else f"{self.thread.kind.value} {self.thread.parties}"
         return f"{self.machines[0].name}/{own_part}"
+
+    @property
+    def sent_at(self) -> float:
+        return _get_plausible_time(self.message, self.machines[0].now())
 
     @property
     def users_machine(self) -> MachineState:
@@ -179,7 +181,7 @@ async def read_page(entry: ListedThread, command: ReadThread) -> ThreadPage:
 
 def _get_plausible_time(message: InboxMessage, now: float) -> float:
     """A time far in the future counts as unknown, as in the engine. It would hold back the rest of its half."""
-    return message.sent_at if message.sent_at <= now + _CLOCK_SKEW_SECS else 0.0
+    return message.sent_at if message.sent_at <= now + CLOCK_SKEW_SECS else 0.0
 
 
 def _find_centre_time(half: ThreadPage, command: ReadThread, sent_at: Callable[[InboxMessage], float]) -> float | None:

@@ -12,6 +12,7 @@ from hypothesis import HealthCheck, given, settings, strategies as st
 
 from sot_tui import cli
 from sot_tui.base.clock import format_timestamp
+from sot_tui.engine import fleet_events
 from sot_tui.engine.client import MarkMessagesShown
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.mail import commands as mail_commands, user_store
@@ -86,6 +87,16 @@ def test_json_keeps_the_protocols_numbers_while_needs_leave_out_what_was_read(de
     assert len(json.loads(run_verb(desk, "needs", "--json"))["needs"]) == 1
     desk.show("web")
     assert json.loads(run_verb(desk, "needs", "--json"))["needs"] == []
+
+
+def test_message_that_was_read_ahead_is_not_new_while_the_inbox_is_unreadable(desk):
+    desk.send("web", ME, to="")
+    desk.send("api", ME)
+    desk.show("api")
+    fleet = desk.fleet._replace(mail={ME: desk.count()})
+    desk.inbox(ME).unlink()
+    desk.inbox(ME).mkdir()
+    assert fleet_events._apply_mail_counts(fleet, {ME: desk.count()}).get_mail(ME).unseen_count == 0
 
 
 def test_message_counts_once_if_a_poll_could_not_save_the_cursor(desk):
