@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import gc
 import re
+import weakref
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -70,6 +72,11 @@ async def test_window_follows_a_resize_even_if_the_process_stalls_during_it(monk
         await opened.until(lambda: pilot.app.screen.region.width == 80)
 
 
+def is_freed(reference) -> bool:
+    gc.collect()
+    return reference() is None
+
+
 def painted() -> int:
     gc.collect()
     return sum(isinstance(one, Strip | StylesCache) for one in gc.get_objects())
@@ -79,14 +86,18 @@ async def test_closed_screen_releases_what_was_rendered_for_it() -> None:
     """Textual keeps each widget's cache of painted lines in a memo of its own, long after the widget has gone."""
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(100, 30)) as pilot:
+        opened = OpenDashboard(None, app.machine_state.client, app, pilot)
         found = []
         for _ in range(4):
             await pilot.press("enter")
             await pilot.pause()
             assert isinstance(app.screen, MessagesScreen)
+            screen = weakref.ref(app.screen)
             await pilot.press("escape")
             await pilot.pause()
             assert isinstance(app.screen, AgentListScreen)
+            # A cancelled timeout refers to the screen until the event loop drops it.
+            await opened.until(partial(is_freed, screen), "the screen to be freed")
             found.append(painted())
         assert found[-1] < found[0] + 5, found
 
