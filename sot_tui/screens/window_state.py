@@ -155,6 +155,11 @@ class DashboardState:
         """The `MachineState` of the machine that runs the dashboard."""
         return self.machines[""]
 
+    @property
+    def listed_machines(self) -> list[MachineState]:
+        """All machines, or only the one that `--on` names."""
+        return [machine for machine in self.machines.values() if self.only_machine in {"", machine.name}]
+
     def get_machine(self, entry: AgentListEntry | None) -> MachineState:
         """Return the `MachineState` of the machine that a listed agent runs on.
 

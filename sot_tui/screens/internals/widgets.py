@@ -91,6 +91,12 @@ def clear_style_cache() -> None:
     StylesCache.get_inner_outer.cache_clear()
 
 
+def stop_watching_app(widget: Widget) -> None:
+    """Let a removed widget be freed. Textual drops its watchers only when the watched value next changes."""
+    for watchers in vars(widget.app).get("__watchers", {}).values():
+        watchers[:] = [(node, callback) for node, callback in watchers if node is not widget]
+
+
 def clear_cached_size(widget: Widget) -> None:
     widget._box_model_cache.clear()
 

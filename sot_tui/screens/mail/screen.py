@@ -30,6 +30,7 @@ from sot_tui.screens.mail.reply import ReplyBox
 from sot_tui.screens.mail.thread_list import SYMBOL_LEGEND, ThreadListView
 from sot_tui.screens.mail.thread_pane import ThreadPane
 from sot_tui.screens.mail.thread_view import ThreadView
+from sot_tui.screens.mail.threads import ListedThread, find_last_exchange
 from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
     from textual.content import Content
     from textual.widget import AwaitMount
 
-    from sot_tui.screens.mail.threads import ListedThread
     from sot_tui.screens.window_state import MachineState
 
 _KEYS_WAIT_SECS = 2.0
@@ -71,7 +71,9 @@ class MessagesScreen(BaseScreen[None]):
         )
         self._search_field.intercepted_keys = frozenset({"enter", "down"})
         self._search_field.key_handler = self._leave_search_field
-        self._conversations = self._list_agents_mail() if only_agent and self._agent else Conversations(self._machines)
+        self._conversations = (
+            self._list_agents_mail() if only_agent and self._agent else Conversations(self.dashboard.listed_machines)
+        )
         """The listing to which a search or the sent mail leads back."""
         self.listing: Listing = self._conversations
         self._is_outdated: dict[MachineState, asyncio.Event] = {}
@@ -92,11 +94,6 @@ class MessagesScreen(BaseScreen[None]):
     def on_mount(self) -> None:
         self._switch_to(self.listing)
 
-    @property
-    def _machines(self) -> list[MachineState]:
-        dashboard = self.dashboard
-        return [machine for machine in dashboard.machines.values() if dashboard.only_machine in {"", machine.name}]
-
     def _get_book(self, machine: MachineState) -> AddressBook:
         if machine not in self._books:
             self._books[machine] = AddressBook(machine)
@@ -110,7 +107,7 @@ class MessagesScreen(BaseScreen[None]):
         # On another machine that has this address too, it may be another agent's.
         machines = [
             machine
-            for machine in self._machines
+            for machine in self.dashboard.listed_machines
             if machine is self.machine_state or self._agent not in machine.fleet.registry_entries
         ]
         return Conversations(machines, f"Messages of {self._agent_name}", party=self._agent)
@@ -162,7 +159,7 @@ class MessagesScreen(BaseScreen[None]):
         self.refresh_on_clock_tick()
 
     def refresh_on_clock_tick(self) -> None:
-        if self.is_open:
+        if self.is_open and self.pane.view.is_attached:  # on quitting, the widgets go before the screen
             self.thread_list.repaint()
             self.pane.view.redraw()
 
@@ -214,14 +211,7 @@ class MessagesScreen(BaseScreen[None]):
         if any(machine is self.machine_state or machine.unopened_message_count for machine in listing.pending):
             return None
         candidates = [entry for entry in listing.entries if entry.unread] or listing.entries
-        of_agent = [
-            entry
-            for entry in candidates
-            if self._agent in entry.thread.parties and self.machine_state in entry.machines
-        ]
-        if of_agent:
-            return max(of_agent, key=lambda entry: entry.sent_at)
-        return candidates[0] if candidates else None
+        return find_last_exchange(candidates, self.machine_state, self._agent) or next(iter(candidates), None)
 
     def _want_thread(self, machine: MachineState, thread: ThreadId) -> None:
         def find() -> ListedThread | None:
@@ -408,7 +398,7 @@ class MessagesScreen(BaseScreen[None]):
         self._switch_to(listing)
 
     def action_threads(self) -> None:
-        self._show_other_listing(Conversations(self._machines))
+        self._show_other_listing(Conversations(self.dashboard.listed_machines))
 
     def action_messages(self) -> None:
         self._show_other_listing(self._list_agents_mail())
@@ -421,18 +411,18 @@ class MessagesScreen(BaseScreen[None]):
                 SentMessages(self._conversations.machines, f"Sent by {self._agent_name}", self._agent)
             )
         else:
-            self._show_other_listing(SentMessages(self._machines))
+            self._show_other_listing(SentMessages(self.dashboard.listed_machines))
 
     def action_search(self) -> None:
         if not isinstance(self.listing, SearchResults):
             self._search_field.value = ""
-            self._show_other_listing(SearchResults(self._machines, ""))
+            self._show_other_listing(SearchResults(self.dashboard.listed_machines, ""))
         self.set_focus(self._search_field)
 
     @on(Input.Changed, "#search-words")
     def _search_again(self, event: Input.Changed) -> None:
         if isinstance(self.listing, SearchResults):
-            self._switch_to(SearchResults(self._machines, event.value))
+            self._switch_to(SearchResults(self.dashboard.listed_machines, event.value))
 
     def _leave_search_field(self, _key: str) -> bool:
         self.set_focus(self.thread_list)
@@ -458,7 +448,7 @@ class MessagesScreen(BaseScreen[None]):
             self.pane.go_to(ThreadStart.LAST)
         else:
             self._want_thread(event.machine, thread)
-            self._switch_to(Conversations(self._machines))
+            self._switch_to(Conversations(self.dashboard.listed_machines))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_answer(self, key: str) -> None:

@@ -100,6 +100,12 @@ def combine_hits(hits: Mapping[MachineState, Sequence[InboxMessage]]) -> list[Li
     return entries
 
 
+def find_last_exchange(threads: Iterable[ListedThread], machine: MachineState, address: str) -> ListedThread | None:
+    """Return the newest thread of an address on `machine`. One with unread mail for the user comes first."""
+    own = (listed for listed in threads if address in listed.thread.parties and machine in listed.machines)
+    return max(own, key=lambda listed: (bool(listed.unread), listed.sent_at), default=None)
+
+
 def _group_by_folder(machines: Iterable[MachineState]) -> list[_Folder]:
     folders: list[list[MachineState]] = []
     for machine in machines:

@@ -14,14 +14,14 @@ from sot_tui.comm.threads import ThreadKind
 from sot_tui.screens import actions, show
 from sot_tui.screens.mail.listings import Conversations
 from sot_tui.screens.mail.names import AddressBook
+from sot_tui.screens.mail.threads import ListedThread, find_last_exchange
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
 
     from textual.widget import Widget
 
     from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
-    from sot_tui.screens.mail.threads import ListedThread
     from sot_tui.screens.window_state import MachineState
 
 _RELOAD_SECS = 0.5
@@ -46,8 +46,7 @@ class LastExchange:
         self._agents_in_book: AgentListSnapshot | None = None
 
     def load_if_outdated(self, entry: AgentListEntry) -> None:
-        dashboard = self._dashboard
-        machines = [machine for machine in dashboard.machines.values() if dashboard.only_machine in {"", machine.name}]
+        machines = self._dashboard.listed_machines
         if (self._listing.party, self._listing.machines) != (entry.agent.address, machines):
             self._listing = Conversations(machines, party=entry.agent.address)
             self._requested_mail.clear()
@@ -115,12 +114,6 @@ class LastExchange:
             self._book = AddressBook(machine)
             self._agents_in_book = agents
         return self._book
-
-
-def find_last_exchange(threads: Iterable[ListedThread], machine: MachineState, address: str) -> ListedThread | None:
-    """Return the newest thread of an address on `machine`. One with unread mail for the user comes first."""
-    own = (listed for listed in threads if address in listed.thread.parties and machine in listed.machines)
-    return max(own, key=lambda listed: (bool(listed.unread), listed.message.sent_at), default=None)
 
 
 def _find_when_address_was_taken(entry: AgentListEntry) -> float:

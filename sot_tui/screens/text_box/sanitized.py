@@ -9,7 +9,7 @@ from textual.message import Message
 from textual.widgets import TextArea
 
 from sot_tui.base.text import sanitize_lines
-from sot_tui.screens.internals.widgets import paste_text
+from sot_tui.screens.internals.widgets import paste_text, stop_watching_app
 
 if TYPE_CHECKING:
     from textual.events import Paste
@@ -40,6 +40,7 @@ class SanitizedTextArea(TextArea):
             self.draft.record(self.text)
 
     def on_unmount(self) -> None:
+        stop_watching_app(self)
         if self.draft:
             self.draft.close(self.text)
 
