@@ -26,6 +26,10 @@ if TYPE_CHECKING:
 LOCK_SECS = 20.0
 
 
+class ReplyNotDelivered(RefusedError):
+    """The asker could not be reached, so the question is still open."""
+
+
 class SentAnswer(NamedTuple):
     """The parts of the confirmation that an agent's question or request was answered."""
 
@@ -66,15 +70,25 @@ def send_reply_to_mail_question(
                 home, question.to, repo, question.asker, reply.format_body(question), environ=environ
             )
             if isinstance(sent, routes.SendFailure):
-                raise RefusedError(f"{sent.message}; question {question.id} stays open")
+                raise ReplyNotDelivered(f"{sent.message}; question {question.id} stays open")
         with suppress(OSError):  # the reply is delivered, and the next attempt adds the mark
-            home.disk.write(reply_log, f"{effective_reply.kind} {question.id}\n".encode())
-            home.disk.flush(reply_log)
+            _record_reply(home, reply_log, effective_reply.kind, question)
     if effective_reply is not reply:
         raise too_late
     return SentAnswer(
         f"“{reply.text}”" if reply.choice else "your words", f"@{question.asker}", question.one_line_title
     )
+
+
+def close_without_reply(home: CommHome, question: AgentToAgentQuestion) -> None:
+    """Record a question as answered, although its asker is told nothing. Raises RefusedError."""
+    with _lock_question_state_file(home, question.to) as reply_log:
+        _record_reply(home, reply_log, questions.ANSWER, question)
+
+
+def _record_reply(home: CommHome, reply_log: int, kind: str, question: AgentToAgentQuestion) -> None:
+    home.disk.write(reply_log, f"{kind} {question.id}\n".encode())
+    home.disk.flush(reply_log)
 
 
 @contextmanager

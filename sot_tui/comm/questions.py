@@ -115,6 +115,13 @@ def parse_choices(body: str) -> tuple[str, ...]:
     return tuple(re.sub(r"\\(.)", r"\1", choice) for choice in re.findall(_CHOICE, head[2])) if head else ()
 
 
+def parse_replied_title(body: str) -> str | None:
+    """Return the title of the question that a reply repeats."""
+    kind, _, _ = split_message(body)
+    _, reminder, title = body.rpartition(_QUESTION_REMINDER)
+    return title.removesuffix(")") if reminder and kind in {ANSWER, UNANSWERED} else None
+
+
 def split_message(body: str) -> tuple[str, str, str]:
     """Return a message's kind, the id of its question, and its text without our notes.
 

@@ -19,7 +19,7 @@ from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_an
 from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
-from sot_tui.fleet.values import EngineRole, Fleet, State
+from sot_tui.fleet.values import MAIL, EngineRole, Fleet, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.ticks import TickedOptions
 from sot_tui.screens.checks.pauses import InputPauses
@@ -130,7 +130,7 @@ class DashboardState:
         self.machines = {}
         local = self.add_machine("", local_client)
         self.drafts = DraftStore(
-            local_client, local.show_command_result, local.record_user_answered_agent, self._reachable_clients
+            local_client, local.show_command_result, local.record_message_to_agent, self._reachable_clients
         )
 
     def add_machine(self, name: str, client: EngineClient) -> MachineState:
@@ -386,6 +386,15 @@ class MachineState:
 
     async def set_snoozed(self, agent: AgentView, *, snoozed: bool) -> CommandOutcome:
         return await self.client.run_command(SnoozeWaitingAgent(agent.wire_key, snoozed))
+
+    def record_message_to_agent(self, key: str) -> None:
+        """A message counts as an answer, except to a dialog or to a mailed question, which both stay open."""
+        entry = self.find_agent_list_entry(key)
+        if entry is None:
+            return
+        now = self.dashboard.get_machine(entry).now()
+        if entry.agent.status(now).source != MAIL and not entry.agent.has_open_dialog(now):
+            self.record_user_answered_agent(key)
 
     def record_user_answered_agent(self, key: str) -> None:
         """Record that the user has just answered an agent. Ignored unless the agent is registered and blocked."""

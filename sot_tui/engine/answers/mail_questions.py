@@ -41,11 +41,8 @@ async def answer_mail_question(
             text_reply = questions.QuestionReply(questions.ANSWER, command.text)
             reply = question.parse_answer(str(command.numbers[0])) if command.numbers else text_reply
             if tuple(command.numbers) == (NO_NUMBER,):
-                reply = questions.QuestionReply(questions.ANSWER, DECLINED)
-            sent = replying.send_reply_to_mail_question(
-                home, core.environ, os.path.basename(home.path), question, reply
-            )
-            return CommandOutcome(True, sent.message, around_name=sent.around_name)
+                return _decline(core, question)
+            return _send_reply(core, question, reply)
         except SotError as error:
             return CommandOutcome(succeeded=False, message=error.message) if question else None
 
@@ -57,6 +54,25 @@ async def answer_mail_question(
         )
         core.apply_event(UnreadCountsUpdated(counts))
     return outcome
+
+
+def _send_reply(
+    core: EngineCore, question: questions.AgentToAgentQuestion, reply: questions.QuestionReply
+) -> CommandOutcome:
+    repo = os.path.basename(core.home.path)
+    sent = replying.send_reply_to_mail_question(core.home, core.environ, repo, question, reply)
+    return CommandOutcome(True, sent.message, around_name=sent.around_name)
+
+
+def _decline(core: EngineCore, question: questions.AgentToAgentQuestion) -> CommandOutcome:
+    try:
+        return _send_reply(core, question, questions.QuestionReply(questions.ANSWER, DECLINED))
+    except replying.ReplyNotDelivered:
+        if question.asker in core.fleet.registry_entries:
+            raise
+    # Otherwise the question of an agent that was removed would wait for the user forever.
+    replying.close_without_reply(core.home, question)
+    return CommandOutcome(True, f"Closed the question. @{question.asker} could not be reached, and was not told")
 
 
 def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerAgentRequest | None:

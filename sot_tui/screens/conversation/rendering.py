@@ -6,7 +6,7 @@ import os
 import time
 from io import StringIO
 from itertools import starmap
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from pygments.token import Comment, Generic, Keyword, Number, String
 from rich import markdown
@@ -75,6 +75,7 @@ class _ChatMarkdown(markdown.Markdown):
         for block in self.parsed:
             if block.type == "html_block":
                 block.type = "code_block"
+            _restore_signs_of_code(block.children or [])
             for token in block.children or ():
                 if token.type == "image":
                     token.content = f"{token.content} ({token.attrs.get('src')})"
@@ -86,6 +87,26 @@ class _ChatMarkdown(markdown.Markdown):
                 elif token.type == "softbreak":
                     token.type = "hardbreak"
                 token.content = _sanitize_text(token.content)  # the parser has decoded entities such as &#x202e;
+
+
+def _restore_signs_of_code(tokens: Sequence[Any]) -> None:
+    """Show as text what the parser has taken for emphasis in `__init__.py`, `a*b*c` or `src/*.ts and test/*.ts`."""
+    is_code: list[bool] = []
+    for position, token in enumerate(tokens):
+        if token.type in {"em_open", "strong_open"}:
+            before = tokens[position - 1].content[-1:] if position else ""
+            after = tokens[position + 1].content[:1]
+            is_inside_name = before == "/" or (before.isascii() and before.isalnum())
+            is_pattern = (token.markup, after) in {("*", "."), ("*", "/")}
+            is_code.append(token.markup == "__" or is_inside_name or is_pattern)
+            is_restored = is_code[-1]
+        else:
+            is_restored = token.type in {"em_close", "strong_close"} and is_code.pop()
+        if is_restored:
+            token.type = "text"
+            token.tag = ""
+            token.nesting = 0
+            token.content = token.markup
 
 
 def _sanitize_text(text: str) -> str:

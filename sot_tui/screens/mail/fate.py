@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 _BUSY_REASONS = {
     State.WORKING: "it is in the middle of a turn",
-    State.BLOCKED: "it is waiting for your answer",
+    State.BLOCKED: "a dialog is open in its terminal",
     State.LIMITED: "a usage limit has stopped it",
 }
 

@@ -89,6 +89,9 @@ class Conversations(Listing):
         unread = sum(entry.unread for entry in self.entries)
         left_out = sum(listed.left_out for listed in self._lists.values())
         details = [f"{unread:,} unread"] if unread else []
+        asked = sum(len(machine.fleet.get_mail(machine.fleet.operator).questions) for machine in self.machines)
+        if asked and not self.party:
+            details.append(f"{pluralize(asked, 'question')} for you")
         if self.entries:
             details.append(pluralize(len(self.entries), "conversation"))
         if left_out:

@@ -15,7 +15,7 @@ from sot_tui.fleet.usage import format_local_time
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.mail import fate
+from sot_tui.screens.mail import fate, quoting
 from sot_tui.screens.mail.names import AddressBook, Party
 from sot_tui.screens.results.markdown import render_markdown
 from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
@@ -48,7 +48,14 @@ def lay_out_message(book: AddressBook, shown: ShownMessage, cells: int, terms: S
     """Return the rows of a message, with search `terms` highlighted. The first row is its heading."""
     message = shown.message
     text = shown.body.text if shown.body and shown.body.text else message.text
-    rows = lay_out_text(message.kind, text, cells)
+    reply = quoting.parse_reply(text) if book.is_user(message.sender) else None
+    if reply:  # the quote is worded for the agent, with addresses and tags
+        author = book.look_up(reply.sender, message.sent_at).name
+        context = f"{author} wrote: {reply.quoted}"
+        text = reply.words
+    else:
+        context = questions.parse_replied_title(text) or ""
+    rows = [*_lay_out_context(context, cells), *lay_out_text(message.kind, text, cells)]
     if terms:
         rows = [_highlight(row, terms) for row in rows]
     return [
@@ -74,6 +81,14 @@ def lay_out_text(kind: MessageKind, text: str, cells: int) -> Sequence[Row]:
         lines = map(show.sanitize_long_line, text.replace("\r\n", "\n").rstrip("\n").split("\n"))
         rows = [(StyledTextSpan(part),) for line in lines for part in show.wrap_text(line, width)]
     return [(StyledTextSpan(_INDENT), *row) for row in rows]
+
+
+def _lay_out_context(text: str, cells: int) -> list[Row]:
+    """Return the rows of what a message replies to."""
+    margin = f"{_INDENT}> "
+    lines = map(show.sanitize_long_line, text.splitlines())
+    parts = (part for line in lines for part in show.wrap_text(line, cells - len(margin)))
+    return [(StyledTextSpan(margin + part, "dim"),) for part in parts]
 
 
 def _format_heading(book: AddressBook, shown: ShownMessage, cells: int) -> Row:
@@ -119,7 +134,7 @@ def _describe_missing_text(shown: ShownMessage) -> str:
 def _list_choices(message: InboxMessage, cells: int) -> list[Row]:
     rows: list[Row] = []
     for number, choice in enumerate(questions.parse_choices(message.text), 1):
-        label = f"{_INDENT}{number} "
+        label = f"{_INDENT}[{number}] "
         for line in show.wrap_text(show.sanitize(choice), cells - len(label)):
             rows.append((StyledTextSpan(label, "strong"), StyledTextSpan(line)))
             label = " " * len(label)
@@ -141,7 +156,9 @@ def _list_notes(book: AddressBook, shown: ShownMessage, cells: int) -> list[Row]
         rows += _wrap_note(show.UNREAD, f"{unread}: {reason}" if reason else unread, "dim", cells)
     if fate.find_open_question(book, message):
         note = "Waiting for your answer" if recipient.is_user else f"Waiting for an answer from {name}"
-        if shown.takes_numbers and questions.parse_choices(message.text):
+        if shown.takes_numbers and book.find_entry(message.sender) is None:
+            note = f"Its sender is not in the list. {key_label_for('answer', KeyContext.MESSAGES)} closes it"
+        elif shown.takes_numbers and questions.parse_choices(message.text):
             note += ". Press a number"
         # Always one row, because the rows in sight decide which question takes the numbers.
         rows.append((fit_span(f"{ASKS} {note}", cells, "asks"),))

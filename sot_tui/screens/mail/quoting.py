@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.comm import questions
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -15,7 +16,15 @@ QUOTE_LINES = 30
 """Maximum number of lines quoted in a reply."""
 ABOUT_CHARS = 200
 """Maximum length of the "In reply to" line."""
-_QUOTE = re.compile(r"@\S+ wrote.*:\n(?:>.*\n)+\n")
+_QUOTE = re.compile(r"@(?P<sender>\S+) wrote.*:\n(?P<lines>(?:>.*\n)+)\n")
+
+
+class QuotingReply(NamedTuple):
+    sender: str
+    """The address of the one who is quoted."""
+    quoted: str
+    question_id: str | None
+    words: str
 
 
 def summarize(text: str) -> str:
@@ -36,6 +45,16 @@ def quote_message(message: InboxMessage, user: str) -> str:
     recipient = f" to @{message.inbox}" if message.to and message.inbox != user else ""
     when = f" at {message.at}" if message.sent_at else ""
     return "\n".join([f"@{message.sender} wrote{recipient}{when}:", *quote, "", ""])
+
+
+def parse_reply(text: str) -> QuotingReply | None:
+    """Take apart a text that begins with the result of `quote_message`."""
+    quote = _QUOTE.match(text)
+    if quote is None:
+        return None
+    kind, question_id, quoted = questions.split_message(re.sub(r"(?m)^> ?", "", quote["lines"]))
+    is_question = kind == questions.QUESTION
+    return QuotingReply(quote["sender"], quoted.strip("\n"), question_id if is_question else None, text[quote.end() :])
 
 
 def split_draft(draft: Draft) -> tuple[str, str]:

@@ -18,7 +18,7 @@ from sot_tui.comm.threads import ThreadId, identify_thread
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
-from sot_tui.screens.mail import quoting
+from sot_tui.screens.mail import fate, quoting
 from sot_tui.screens.mail.compose import PASTE_TRUNCATED_MESSAGE, explain_why_draft_cannot_be_sent, list_destinations
 from sot_tui.screens.mail.drafts import AUTOSAVE_SECS, Draft, make_draft_key_for_thread
 from sot_tui.screens.mail.recipients import explain_why_not_online
@@ -220,7 +220,7 @@ class ReplyBox(Vertical):
         self.display = target is not None
         if target is None:
             return
-        draft = self._editing[1] if self._editing else _find_unsent_draft(target)
+        draft = self._editing[1] if self._editing else find_unsent_reply(target.book.machine, target.thread)
         if not self._editing:
             words = quoting.split_draft(draft)[1] if draft else ""
             if words != self.field.text:
@@ -238,9 +238,8 @@ class ReplyBox(Vertical):
         self._note.set_content(Content("\n").join(notes))
 
 
-def _find_unsent_draft(target: ReplyTarget) -> Draft | None:
-    machine = target.book.machine
-    draft = machine.dashboard.drafts.get(machine.prefix_key_with_machine(make_draft_key_for_thread(target.thread)))
+def find_unsent_reply(machine: MachineState, thread: ThreadId) -> Draft | None:
+    draft = machine.dashboard.drafts.get(machine.prefix_key_with_machine(make_draft_key_for_thread(thread)))
     return draft if draft and not draft.is_empty else None
 
 
@@ -254,6 +253,10 @@ def _list_notes(book: AddressBook, draft: Draft, cells: int) -> list[Content]:
     elif warning := explain_why_not_online(home.fleet, draft.to, home.now()):
         notes.append(show.make_sanitized_content(warning, "$warning"))
     if draft.about:
-        about = show.make_sanitized_content(f"In reply to: {draft.about}", "$faint")
+        reply = quoting.parse_reply(draft.text)
+        if reply and reply.question_id in fate.list_open_questions(book, draft.to, book.machine.fleet.operator):
+            about = show.make_sanitized_content(f"This answers: {draft.about}", "$state-blocked")
+        else:
+            about = show.make_sanitized_content(f"In reply to: {draft.about}", "$faint")
         notes.append(about.truncate(max(1, cells), ellipsis=True))
     return notes

@@ -16,11 +16,10 @@ from textual.events import Click, Key
 from textual.widgets import Input
 
 from sot_tui.comm import questions
-from sot_tui.comm.threads import ThreadId, identify_thread
-from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome, InboxMessage, ThreadStart
+from sot_tui.comm.threads import ThreadId, ThreadKind, identify_thread
+from sot_tui.engine.client import InboxMessage, ThreadStart
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
-from sot_tui.screens.answers.guards import JUST_APPEARED, is_too_soon_to_answer
 from sot_tui.screens.answers.rows import format_answer_hints
 from sot_tui.screens.base_screen import OPENING, BaseScreen
 from sot_tui.screens.mail import compose, sharing
@@ -316,7 +315,10 @@ class MessagesScreen(BaseScreen[None]):
         if name in _NEEDS_MESSAGE and self.pane.entry is None:
             return "No message is selected"
         obstacles = {
-            "reply": (not self.pane.reply.display, "There is nobody here to reply to"),
+            "reply": (
+                not (self.pane.reply.display or self.pane.shows_own_broadcasts),
+                "There is nobody here to reply to",
+            ),
             "answer": (self.pane.question is None, "No question for you is in sight"),
             "pane_right": (self.pane.view.has_focus, "There is nothing further right"),
             "messages": (not self._agent, "Go back and select an agent first"),
@@ -349,7 +351,11 @@ class MessagesScreen(BaseScreen[None]):
     action_pane_left = action_back
 
     def _list_unread(self) -> list[ListedThread]:
-        return [entry for entry in self.listing.entries if entry.unread]
+        """A new question is among them, although the top bar counts it as a need and not as a message."""
+        entries = self.listing.entries
+        return [
+            entry for entry in entries if entry.unread or (entry.has_unshown and entry.thread.kind is ThreadKind.PAIR)
+        ]
 
     @on(Click, "#mail-title")
     def _go_to_unread_on_click(self) -> None:
@@ -431,8 +437,14 @@ class MessagesScreen(BaseScreen[None]):
 
     # -- writing -------------------------------------------------------------------------------------------------------
 
-    def action_reply(self) -> None:
+    def action_reply(self) -> AwaitMount | None:
+        if self.pane.shows_own_broadcasts and self.pane.entry:
+            return self.pane.entry.users_machine.open("broadcast")
         self.set_focus(self.pane.reply.field)
+        return None
+
+    def on_paste(self) -> None:
+        self.machine_state.show_error(f"Nothing was pasted. Press {key_label_for('reply', KeyContext.MESSAGES)} first")
 
     def action_compose(self) -> AwaitMount:
         """Start a new message. Among one agent's conversations, it is addressed to that agent."""
@@ -452,22 +464,7 @@ class MessagesScreen(BaseScreen[None]):
 
     @work(group=OPENING, exit_on_error=False)
     async def action_answer(self, key: str) -> None:
-        question = self.pane.question
-        if question is None or self.pane.entry is None:
-            return
-        machine = self.pane.entry.find_holder(question)
-        if int(key) > len(questions.parse_choices(question.text)):
-            reply_key = key_label_for("reply", KeyContext.MESSAGES)
-            machine.show_error(f"This question has no answer {key}. Press {reply_key} to answer in your own words")
-        elif is_too_soon_to_answer(self.dashboard, self.pane.question_shown_at):
-            machine.show_error(JUST_APPEARED)
-        else:
-            self.pane.note_shown_messages(is_deliberate=True)
-            _, question_id, _ = questions.split_message(question.text)
-            outcome = await machine.client.run_command(AnswerAgentRequest(question_id, (int(key),)))
-            name = self._get_book(machine).look_up(question.sender).name
-            message = outcome.format_with_name(name, f"@{question.sender}", "")
-            machine.show_command_result(CommandOutcome(outcome.succeeded, message))
+        await self.pane.answer_question(int(key))
 
 
 def _identify_mail(machine: MachineState) -> object:

@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 
 from textual.geometry import Region, Size
 
-from sot_tui.comm.threads import ThreadKind
+from sot_tui.comm.threads import ThreadKind, extract_first_unquoted_line
 from sot_tui.screens import show
 from sot_tui.screens.mail import fate
 from sot_tui.screens.mail.message_rows import ASKS
 from sot_tui.screens.mail.names import join_names
+from sot_tui.screens.mail.reply import find_unsent_reply
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 
 if TYPE_CHECKING:
@@ -90,9 +91,14 @@ class ThreadListView(LineList):
     def _paint_preview(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         entry = self._entries[key]
         age = f" {show.format_age(entry.message.sent_at or None, entry.users_machine.now())}"
+        preview = StyledTextSpan(entry.message.preview, "second")
+        draft = None if entry.is_hit else find_unsent_reply(entry.users_machine, entry.thread)
+        if draft and not draft.is_editing:
+            label, style = ("Not delivered", "warn") if draft.send_error else ("Draft", "waiting")
+            preview = StyledTextSpan(f"{label}: {extract_first_unquoted_line(draft.text)}", style)
         return (
             StyledTextSpan("▌  " if selected else "   ", "bar"),
-            fit_span(entry.message.preview, width - _MARGIN_CELLS - len(age), "second"),
+            fit_span(preview.text, width - _MARGIN_CELLS - len(age), preview.part),
             StyledTextSpan(age, "dim"),
         )
 

@@ -14,10 +14,22 @@ from textual import on, work
 from textual.containers import Vertical
 from textual.content import Content
 
+from sot_tui.comm import questions
 from sot_tui.comm.names import is_valid_handle
 from sot_tui.comm.threads import ThreadKind
-from sot_tui.engine.client import InboxMessage, MessageBody, ReadMessage, ReadThread, ThreadPage, ThreadStart
+from sot_tui.engine.client import (
+    AnswerAgentRequest,
+    CommandOutcome,
+    InboxMessage,
+    MessageBody,
+    ReadMessage,
+    ReadThread,
+    ThreadPage,
+    ThreadStart,
+)
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
+from sot_tui.screens.answers.guards import JUST_APPEARED, is_too_soon_to_answer
 from sot_tui.screens.mail import fate, message_rows, threads
 from sot_tui.screens.mail.reply import ReplyBox, ReplyTarget
 from sot_tui.screens.mail.shown import ShownMessages
@@ -215,7 +227,7 @@ class ThreadPane(Vertical):
     # -- answering -----------------------------------------------------------------------------------------------------
 
     def _find_question(self, book: AddressBook) -> None:
-        """Take the chosen question, or else the last one whose choices are in sight."""
+        """Take the chosen question, or else the first whose choices are in sight. The agent list begins there too."""
         asked = [
             message
             for message in self.view.list_messages_ending_in_sight()
@@ -223,18 +235,42 @@ class ThreadPane(Vertical):
         ]
         question = self.view.chosen_message
         if question not in asked:
-            question = asked[-1] if asked else None
+            question = asked[0] if asked else None
         has_changed = (question and question.key) != (self.question and self.question.key)
         self.question = question
         if has_changed:
             self.question_shown_at = monotonic()
             self.view.redraw()
 
+    async def answer_question(self, number: int) -> None:
+        question = self.question
+        if question is None or self.entry is None:
+            return
+        machine = self.entry.find_holder(question)
+        if number > len(questions.parse_choices(question.text)):
+            key = key_label_for("reply", KeyContext.MESSAGES)
+            machine.show_error(f"This question has no answer {number}. For your own words, select it and press {key}")
+        elif is_too_soon_to_answer(machine.dashboard, self.question_shown_at):
+            machine.show_error(JUST_APPEARED)
+        else:
+            self.note_shown_messages(is_deliberate=True)
+            _, question_id, _ = questions.split_message(question.text)
+            outcome = await machine.client.run_command(AnswerAgentRequest(question_id, (number,)))
+            name = self._get_book(machine).look_up(question.sender).name
+            message = outcome.format_with_name(name, f"@{question.sender}", "")
+            machine.show_command_result(CommandOutcome(outcome.succeeded, message))
+
+    @property
+    def shows_own_broadcasts(self) -> bool:
+        if self.entry is None or self.entry.thread.kind is not ThreadKind.BROADCAST:
+            return False
+        return self.entry.users_machine.fleet.operator in self.entry.thread.parties
+
     def _choose_reply_target(self, book: AddressBook, entry: ListedThread) -> ReplyTarget | None:
         agents = [address for address in entry.thread.parties if is_valid_handle(address) and not book.is_user(address)]
         if not agents or entry.thread.kind is ThreadKind.DAMAGED or not book.machine.fleet.is_host:
             return None
-        message = self.view.chosen_message or self.question or self.view.selected_message
+        message = self.view.selected_message
         if message is None or message.sender not in agents:
             return ReplyTarget(book, entry.thread, tuple(agents), quoted=None)
         agents.sort(key=lambda address: address != message.sender)

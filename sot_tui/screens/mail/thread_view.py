@@ -146,7 +146,12 @@ class ThreadView(Widget, can_focus=True):
         return readable
 
     def list_messages_ending_in_sight(self) -> list[InboxMessage]:
-        return [self.page.messages[index] for index in self.visible_range if self._shows_end_of(index)]
+        """The last row of a message may be cut off, since that of an open question is only a note."""
+        return [
+            self.page.messages[index]
+            for index in self.visible_range
+            if self._step(self._find_end_of(index), -1) in self._in_sight[1:]
+        ]
 
     # -- layout --------------------------------------------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from sot_tui.engine.client import ReadMessage
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.screens.mail.names import AddressBook
+from sot_tui.screens.results.markdown import render_markdown
 from tests.support.mailbox import TS
 from tests.support.screens.fleets import fleet
 from tests.support.screens.mail_fixtures import (
@@ -77,7 +78,8 @@ async def test_fate_is_shown_only_while_a_message_is_unread_or_unanswered(comm_h
     async with joined_dashboard(comm_home) as opened:
         await open_mail(opened, "anna")
         assert flat_body(opened).endswith(
-            "Which branch? 1 main 2 next ○ bob has not read this yet: it is offline ◆ Waiting for an answer from bob"
+            "Which branch? [1] main [2] next "
+            "○ bob has not read this yet: it is offline ◆ Waiting for an answer from bob"
         )
         assert "bob owes an answer" in opened.widget_text("#thread-title")
         await opened.pilot.press("1")
@@ -85,7 +87,7 @@ async def test_fate_is_shown_only_while_a_message_is_unread_or_unanswered(comm_h
         mark_all_read(home, "bob")
         (comm_home / "state").mkdir(exist_ok=True)
         (comm_home / "state" / "answered-bob.txt").write_text("answer 0123abcd\n")
-        await opened.until(lambda: flat_body(opened).endswith("1 main 2 next"))
+        await opened.until(lambda: flat_body(opened).endswith("[1] main [2] next"))
         assert "owes" not in opened.widget_text("#thread-title")
 
 
@@ -136,6 +138,12 @@ async def test_hostile_text_and_damaged_lines_are_shown_as_indented_text(comm_ho
         await opened.until(lambda: '{"from": **torn** \ufffd␛]2;x' in body(opened))
         assert "not a valid message" in flat_body(opened)
         assert not screen.pane.reply.display
+
+
+@pytest.mark.parametrize("code", ["pkg/__init__.py", "__proto__", "a*b*c", "src/*.ts and test/*.ts", "2**8 or 2**16"])
+def test_code_outside_backticks_keeps_its_signs(code):
+    (row,) = render_markdown(f"**See** {code} *now*", 60)
+    assert "".join(span.text for span in row).strip() == f"See {code} now"
 
 
 # -- big ones

@@ -162,9 +162,10 @@ async def test_mail_can_be_read_while_a_writer_holds_the_inbox(comm_home, monkey
             fcntl.flock(lock, fcntl.LOCK_EX)
             await open_mail(opened, ME)
             await opened.pilot.press("enter")
-            await wait_for_count(opened, 0)
+            assert page_texts(opened) == ["hello"]
             await opened.app.screen.pane.shown.wait_until_stored()
             assert cursor_of(home, ME) == 0
+        await wait_for_count(opened, 0)
         mail_to(home, ME, "again")
         await opened.until(lambda: cursor_of(home, ME) == 2)
 

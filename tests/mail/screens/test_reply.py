@@ -77,6 +77,7 @@ async def test_user_steps_in_as_themselves_and_only_tab_changes_the_recipient(co
         assert (sent["from"], [sent["msg"]]) == (ME, page_texts(opened))
         assert sent["msg"].startswith("@anna wrote to @bob at ")
         assert sent["msg"].endswith("> I will drop the column\n\nno")
+        assert "> anna wrote: I will drop the column\n  no" in body(opened)
         assert received(comm_home, "anna") == ["go ahead"]
 
 
@@ -94,6 +95,7 @@ async def test_each_conversation_keeps_its_draft_over_a_restart(comm_home):
         await opened.until(lambda: len(opened.app.dashboard.drafts.list_unsent()) == 2)
         await open_mail(opened, "bob")
         assert compose_area(opened).text == "x"
+        assert "Draft: y" in opened.screen_text()
         type_ahead(opened, "j", "r", "z", "enter")
         await opened.until(lambda: received(comm_home, "carl"))
         assert received(comm_home, "carl")[0].endswith(":\n> two\n\nyz")
@@ -141,10 +143,11 @@ async def test_number_answers_the_question_in_sight_once_it_could_be_read(comm_h
         assert received(comm_home, "anna") == []
         await opened.pilot.press("2")
         await opened.until(lambda: "You answer" in body(opened) and body(opened).count("your answer") == 1)
-        await opened.pilot.press("r", *"both", "enter")
+        assert "> Build which?\n  next" in body(opened)
+        await opened.pilot.press("enter", "k", "r", *"both", "enter")
         await opened.until(lambda: "owe" not in opened.widget_text("#thread-title"))
         answers = [text.split("\n")[0] for text in received(comm_home, "anna")]
-        assert answers == ["[answer 0000000b 2] next", "[answer 0000000a] both"]
+        assert answers == ["[answer 0000000a 2] next", "[answer 0000000b] both"]
 
 
 async def test_question_that_arrives_above_an_open_and_empty_box_is_answered_from_it(comm_home):
@@ -154,7 +157,54 @@ async def test_question_that_arrives_above_an_open_and_empty_box_is_answered_fro
         await open_mail(opened, ME)
         await opened.pilot.press("r")
         ask(home, "0000000a", "Build which?")
-        await opened.until(lambda: opened.widget_text("#reply-note") == "In reply to: Build which?")
+        await opened.until(lambda: opened.widget_text("#reply-note") == "This answers: Build which?")
         await opened.pilot.press("1", "enter")
         await opened.until(lambda: received(comm_home, "anna"))
         assert received(comm_home, "anna")[0].startswith("[answer 0000000a 1] main")
+
+
+async def test_reply_to_a_later_message_leaves_a_question_open(comm_home):
+    home = put_entries(comm_home, anna=IDLE)
+    ask(home, "0000000a", "Build which?")
+    mail_to(home, ME, "the build is green")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("r", *"ok", "enter")
+        await opened.until(lambda: "Delivered" in opened.widget_text("#message"))
+        assert received(comm_home, "anna") == ["ok"]
+        assert opened.app.machine_state.answered == {}
+
+
+async def test_space_leads_to_a_new_question(comm_home):
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
+    ask(home, "0000000a", "Build which?")
+    mail_to(home, "bob", "between agents")
+    async with joined_dashboard(comm_home) as opened:
+        opened.nav.select("bob")
+        await opened.pilot.press("m")
+        await opened.until(lambda: "between agents" in body(opened))
+        assert "1 question for you" in opened.widget_text("#mail-title")
+        await opened.pilot.press("space")
+        await opened.until(lambda: "Build which?" in body(opened))
+
+
+async def test_declining_closes_an_undeliverable_question_only_once_its_asker_is_removed(comm_home, monkeypatch):
+    monkeypatch.setattr(dialogs, "READ_SECS", -600)
+    ask(put_entries(comm_home, anna=STALE), "0000000a", "Build which?")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("0")
+        await opened.until(lambda: "stays open" in opened.widget_text("#message"))
+        put_entries(comm_home, anna=None)
+        await opened.until(lambda: "0 closes it" in body(opened))
+        await opened.pilot.press("0")
+        await opened.until(lambda: "was not told" in opened.widget_text("#message"))
+        await opened.until(lambda: not opened.fleet.get_mail(ME).questions)
+
+
+async def test_reply_to_own_broadcast_writes_to_all(comm_home):
+    mail_to(put_entries(comm_home, anna=IDLE), "anna", "freeze", sender=ME, to="")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, ME)
+        await opened.pilot.press("r")
+        await opened.until(lambda: "Write to all agents" in opened.screen_text())
