@@ -75,6 +75,7 @@ class ReplyBox(Vertical):
         self._note = show.SanitizedTextWidget(id="reply-note")
         self._offered: ReplyTarget | None = None
         self._editing: tuple[ReplyTarget, Draft] | None = None
+        self._labels = ("", "")
         self._autosave_timer: Timer | None = None
         self.display = False
 
@@ -138,11 +139,18 @@ class ReplyBox(Vertical):
             self._editing = None
 
     def _record_text(self) -> None:
-        if self._editing:
-            _, draft = self._editing
-            draft.text = draft.prefill + self.field.text
-            if not self.field.text.strip():  # deleting the words gives up a reply that has failed
-                draft.send_error = ""
+        if self._editing is None:
+            return
+        target, draft = self._editing
+        text = draft.prefill + self.field.text
+        if text == draft.text:
+            return
+        draft.text = text
+        if not self.field.text.strip():  # deleting the words gives up a reply that has failed
+            draft.send_error = ""
+        drafts = target.book.machine.dashboard.drafts
+        if drafts.get(draft.slot) is None:  # it was sent or deleted on the drafts screen, while this box stayed open
+            drafts.get_or_add_draft(draft)
 
     @on(TextArea.Changed)
     def _save_after_pause(self) -> None:
@@ -228,11 +236,12 @@ class ReplyBox(Vertical):
         recipient = target.book.look_up(draft.to if draft else target.recipients[0])
         opening = "to " if any(map(target.book.is_user, target.thread.parties)) else "from You to "
         name = recipient.fit(max(1, self.size.width - _BORDER_CELLS - len(opening)))
-        self.field.border_title = Content(opening + name)
-        self.field.placeholder = (
-            "" if self._editing else f"Press {key_label_for('reply', KeyContext.MESSAGES)} to write"
-        )
-        self.field.border_subtitle = Content("Enter sends" if self._editing else "")
+        labels = (opening + name, "Enter sends" if self._editing else "")
+        if labels != self._labels:  # setting one repaints the box, and this runs with every scroll
+            self._labels = labels
+            self.field.border_title, self.field.border_subtitle = map(Content, labels)
+        key = key_label_for("reply", KeyContext.MESSAGES)
+        self.field.placeholder = "" if self._editing else f"Press {key} to write"
         notes = _list_notes(target.book, draft, self.size.width - _NOTE_PADDING_CELLS) if draft else []
         self._note.display = bool(notes)
         self._note.set_content(Content("\n").join(notes))

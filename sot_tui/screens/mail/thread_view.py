@@ -214,6 +214,8 @@ class ThreadView(Widget, can_focus=True):
 
     def render_line(self, y: int) -> Strip:
         is_selected, row = self._painted[y] if y < len(self._painted) else (False, ())
+        if not row:
+            return Strip.blank(self.size.width, self.rich_style).apply_offsets(0, y)
         text = Strip(self._make_segment(*span) for span in row)
         marked = self.text_selection.get_span(y) if self.text_selection else None
         if marked:

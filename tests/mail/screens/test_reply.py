@@ -1,6 +1,7 @@
 """Replying below a conversation, answering by number, and stepping into an exchange between two agents."""
 
 import pytest
+from textual.events import AppBlur, AppFocus
 
 from sot_tui.comm.questions import AgentToAgentQuestion
 from sot_tui.screens.mail.quoting import quote_message
@@ -208,3 +209,19 @@ async def test_reply_to_own_broadcast_writes_to_all(comm_home):
         await open_mail(opened, ME)
         await opened.pilot.press("r")
         await opened.until(lambda: "Write to all agents" in opened.screen_text())
+
+
+async def test_box_keeps_its_text_through_a_change_of_window_and_the_deletion_of_its_draft(comm_home):
+    mail_to(put_entries(comm_home, anna=STALE), ME, "hello")
+    async with joined_dashboard(comm_home) as opened:
+        drafts = opened.app.dashboard.drafts
+        await open_mail(opened, ME)
+        await opened.pilot.press("r", "a", "enter")
+        await opened.until(lambda: "FAILED" in opened.widget_text("#message"))
+        opened.app.post_message(AppBlur())
+        await opened.until(lambda: not opened.app.app_focus)
+        opened.app.post_message(AppFocus())
+        await opened.until(lambda: compose_area(opened).has_focus)
+        await drafts.delete(*drafts.list_unsent())  # as the drafts screen does, which a click on the top bar opens
+        await opened.pilot.press("b", "escape")
+        await opened.until(lambda: [draft.text for draft in drafts.list_unsent()] == ["ab"])
