@@ -388,12 +388,13 @@ class MachineState:
         return await self.client.run_command(SnoozeWaitingAgent(agent.wire_key, snoozed))
 
     def record_message_to_agent(self, key: str) -> None:
-        """A message counts as an answer, except to a dialog or to a mailed question, which both stay open."""
+        """A message counts as an answer, except to a mailed question or a dialog in our terminal, which stay open."""
         entry = self.find_agent_list_entry(key)
         if entry is None:
             return
         now = self.dashboard.get_machine(entry).now()
-        if entry.agent.status(now).source != MAIL and not entry.agent.has_open_dialog(now):
+        shows_dialog = entry.agent.row is not None and entry.agent.has_open_dialog(now)
+        if entry.agent.status(now).source != MAIL and not shows_dialog:
             self.record_user_answered_agent(key)
 
     def record_user_answered_agent(self, key: str) -> None:
