@@ -266,11 +266,21 @@ class ThreadPane(Vertical):
             return False
         return self.entry.users_machine.fleet.operator in self.entry.thread.parties
 
+    def _find_message_to_reply_to(self) -> InboxMessage | None:
+        """Return the selected message. A notice that no answer came stands for its question."""
+        selected = self.view.selected_message
+        kind, question_id, _ = questions.split_message(selected.text if selected else "")
+        if kind != questions.UNANSWERED:
+            return selected
+        wanted = (questions.QUESTION, question_id)
+        asked = (message for message in self.view.page.messages if questions.split_message(message.text)[:2] == wanted)
+        return next(asked, None)
+
     def _choose_reply_target(self, book: AddressBook, entry: ListedThread) -> ReplyTarget | None:
         agents = [address for address in entry.thread.parties if is_valid_handle(address) and not book.is_user(address)]
         if not agents or entry.thread.kind is ThreadKind.DAMAGED or not book.machine.fleet.is_host:
             return None
-        message = self.view.selected_message
+        message = self._find_message_to_reply_to()
         if message is None or message.sender not in agents:
             return ReplyTarget(book, entry.thread, tuple(agents), quoted=None)
         agents.sort(key=lambda address: address != message.sender)

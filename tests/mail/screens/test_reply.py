@@ -3,7 +3,7 @@
 import pytest
 from textual.events import AppBlur, AppFocus
 
-from sot_tui.comm.questions import AgentToAgentQuestion
+from sot_tui.comm.questions import NO_ANSWER, UNANSWERED, AgentToAgentQuestion, QuestionReply
 from sot_tui.screens.mail.quoting import quote_message
 from sot_tui.screens.terminals import question as dialogs
 from tests.support.screens.fleets import inbox_message
@@ -225,3 +225,15 @@ async def test_box_keeps_its_text_through_a_change_of_window_and_the_deletion_of
         await drafts.delete(*drafts.list_unsent())  # as the drafts screen does, which a click on the top bar opens
         await opened.pilot.press("b", "escape")
         await opened.until(lambda: [draft.text for draft in drafts.list_unsent()] == ["ab"])
+
+
+async def test_reply_to_a_notice_of_no_answer_goes_to_the_asker_and_quotes_the_question(comm_home):
+    home = put_entries(comm_home, anna=IDLE, bob=IDLE)
+    question = AgentToAgentQuestion("0000000a", "anna", "bob", "Build which?", ())
+    mail_to(home, "bob", question.body, age=50)
+    mail_to(home, "anna", QuestionReply(UNANSWERED, NO_ANSWER).format_body(question), sender="bob")
+    async with joined_dashboard(comm_home) as opened:
+        await open_mail(opened, "bob")
+        await opened.pilot.press("r")
+        await opened.until(lambda: opened.widget_text("#reply-note") == "In reply to: Build which?")
+        assert "from You to anna" in opened.screen_text()
