@@ -19,7 +19,6 @@ _NEWLINE_SYMBOL = "\u240a"
 _UNKNOWN_ADDRESS = "Nobody here has that address; `sot-tui list` shows the addresses."
 _ADVICE = {
     "cannot take the inbox lock itself": "Open the dashboard (sot-tui) or start `sotd run`, then try again.",
-    "Join first: comm-join.sh": "Run `sot-tui join` here to get an address, or `sot-tui join NAME` to get yours back.",
     "no registry row for this session": "Run `sot-tui join` here first.",
     "gave no endpoint for this box": f"{_UNKNOWN_ADDRESS} To get one yourself, open the dashboard (sot-tui).",
     "nobody is there": "To be reached, open the dashboard (sot-tui) or start `sotd run`.",

@@ -17,7 +17,6 @@ def shell(tmp_path):
 @pytest.mark.parametrize(
     ("joined", "command", "remedy"),
     [
-        (False, "send @nobody hi", b"sot-tui join"),
         (False, "status done", b"sot-tui join"),
         (True, "send @nobody hi", b"sot-tui list"),
         (True, "send @operator hi", b"open the dashboard"),
