@@ -51,4 +51,6 @@ def test_no_resolution_undoes_another_when_conflicts_are_sent_back_together(mach
     assert "3 land together" in " ".join(land().split())
     assert sorted((night.project / "rates").read_text().split()) == ["=", *"abcd", "rates"]
     subjects = git(night.project, "log", "--first-parent", "--format=%s", "-4").splitlines()
-    assert sorted(subjects) == ["Add the rate a", *(f"Merge branch 'wt/{name}'" for name in "bcd")]
+    sent_back = sorted(name for name, _ in order)
+    (first,) = set("abcd").difference(sent_back)  # the tasks run side by side, and the first to finish lands first
+    assert sorted(subjects) == [f"Add the rate {first}", *(f"Merge branch 'wt/{name}'" for name in sent_back)]
