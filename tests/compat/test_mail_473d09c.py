@@ -174,7 +174,7 @@ def test_mail_is_read_and_answered_in_a_second_window(machine, comm_home, comman
     window.type("m")
     window.wait_for_text("second paragraph")
     window.type("r")
-    window.wait_for_text("> hello" if released_side == "dashboard" else "Enter sends")
+    window.wait_for_text("> hello" if released_side == "dashboard" else "^s send")
     window.type("thanks")
     window.wait_for_text("thanks")
     window.type("\x13")

@@ -46,7 +46,7 @@ async def select(opened, preview):
 async def reply(opened, text):
     await opened.pilot.press("r")
     await opened.until(lambda: opened.app.screen.pane.reply.field.has_focus, "the reply box")
-    await opened.pilot.press(*text, "enter")
+    await opened.pilot.press(*text, "ctrl+s")
 
 
 def list_previews(opened):

@@ -54,7 +54,6 @@ class ReplyTarget(NamedTuple):
 
 class _ReplyText(TextBox):
     BINDINGS: ClassVar[list[BindingType]] = [*actions.make_key_bindings_for_context(KeyContext.COMPOSE, "screen.")]
-    SENDS_ON_ENTER = True
 
 
 class ReplyBox(Vertical):
@@ -75,7 +74,7 @@ class ReplyBox(Vertical):
         self._note = show.SanitizedTextWidget(id="reply-note")
         self._offered: ReplyTarget | None = None
         self._editing: tuple[ReplyTarget, Draft] | None = None
-        self._labels = ("", "")
+        self._title = ""
         self._autosave_timer: Timer | None = None
         self.display = False
 
@@ -236,10 +235,10 @@ class ReplyBox(Vertical):
         recipient = target.book.look_up(draft.to if draft else target.recipients[0])
         opening = "to " if any(map(target.book.is_user, target.thread.parties)) else "from You to "
         name = recipient.fit(max(1, self.size.width - _BORDER_CELLS - len(opening)))
-        labels = (opening + name, "Enter sends" if self._editing else "")
-        if labels != self._labels:  # setting one repaints the box, and this runs with every scroll
-            self._labels = labels
-            self.field.border_title, self.field.border_subtitle = map(Content, labels)
+        title = opening + name
+        if title != self._title:  # setting it repaints the box, and this runs with every scroll
+            self._title = title
+            self.field.border_title = Content(title)
         key = key_label_for("reply", KeyContext.MESSAGES)
         self.field.placeholder = "" if self._editing else f"Press {key} to write"
         notes = _list_notes(target.book, draft, self.size.width - _NOTE_PADDING_CELLS) if draft else []

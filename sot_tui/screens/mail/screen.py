@@ -30,7 +30,6 @@ from sot_tui.screens.mail.thread_list import SYMBOL_LEGEND, ThreadListView
 from sot_tui.screens.mail.thread_pane import ThreadPane
 from sot_tui.screens.mail.thread_view import ThreadView
 from sot_tui.screens.mail.threads import ListedThread, find_last_exchange
-from sot_tui.screens.text_box.box import TextBox
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine, StuckLockBanner
@@ -271,10 +270,6 @@ class MessagesScreen(BaseScreen[None]):
     async def _act_once_page_is_shown(self, name: str) -> None:
         await self.pane.is_settled.wait()
         await super().action_act(name)
-
-    @on(TextBox.Acted)
-    def _act_for_reply_box(self, event: TextBox.Acted) -> None:
-        self.pane.reply.run_compose_action(event.action)
 
     def action_typed(self, name: str) -> None:
         """Handle a click on a key hint while the search field has focus."""

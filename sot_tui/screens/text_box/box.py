@@ -142,8 +142,6 @@ class TextBox(SanitizedTextArea):
     """
 
     TAKES_COMMANDS = False
-    SENDS_ON_ENTER = False
-    """Whether Enter posts `Acted("send")`, although the context leaves that key to the text."""
     next_field: Widget | None = None
     """Where Tab goes if there is nothing to complete, in a context that would keep the focus."""
 
@@ -188,10 +186,8 @@ class TextBox(SanitizedTextArea):
         action = "new_line" if is_modified_enter else self._actions.get(event.key)
         if event.key == "enter" and action != "new_line" and self.menu.was_browsed:
             action = "complete"  # otherwise Enter keeps its meaning, whether or not a list has just appeared
-        if event.key == "enter" and action is None and self.SENDS_ON_ENTER:
-            self.post_message(self.Acted("send"))
         # The key is not one of the box's own. Returning leaves it to the text area and the dialog's bindings.
-        elif not (action and await self.run_own_action(action)):
+        if not (action and await self.run_own_action(action)):
             if self._where not in actions.TYPING or action in {"suggestion_up", "suggestion_down"}:
                 return
             if action:

@@ -120,7 +120,7 @@ def test_reading_and_answering_mail_moves_the_cursor_past_it_and_files_the_answe
         terminal.press("r")
     else:
         terminal.click("r reply")
-    terminal.until(lambda: terminal.has_text("Enter sends"), "the answer")
+    terminal.until(lambda: terminal.has_text("^s send"), "the answer")
     terminal.until(lambda: terminal.has_text("to anna"), "its recipient")
     terminal.type("the worktree")
     terminal.until(lambda: re.search(r"(?<!or )the worktree", terminal.text()), "what is typed")

@@ -142,7 +142,7 @@ STATES = {
     "search-in-vain": ("S", "m slash q", ME, "Nothing found", {}),
     "sent": ("M", "m s", ME, "2 not read yet", {}),
     "compose": ("SM", "c b o down", ME, "Press tab", {}),
-    "reply": ("SL", "m r", ME, "Enter sends", {}),
+    "reply": ("SL", "m r", ME, "^s send", {}),
     "refused": (
         "SM",
         "r h i ctrl+s",

@@ -34,7 +34,7 @@ async def test_keys_typed_ahead_become_two_messages(comm_home, monkeypatch):
     monkeypatch.setattr("sot_tui.screens.mail.screen._KEYS_WAIT_SECS", 60)
     mail_to(put_entries(comm_home, anna=IDLE), ME, "hello", age=5)
     async with joined_dashboard(comm_home) as opened:
-        type_ahead(opened, *"mrbq1", "ctrl+j", *"c", "up", "x", "enter", *"two", "enter", "enter")
+        type_ahead(opened, *"mrbq1", "enter", *"c", "up", "x", "ctrl+s", *"two", "ctrl+s", "ctrl+s")
         await opened.until(lambda: opened.widget_text("#message") == "Not sent: the message is empty")
         assert received(comm_home, "anna") == ["bxq1\nc", "two"]
         await opened.pilot.press("escape")
@@ -47,7 +47,7 @@ async def test_reply_to_an_earlier_message_quotes_it(comm_home):
         await open_mail(opened, ME)
         await opened.pilot.press("enter", "k", "r")
         await opened.until(lambda: opened.widget_text("#reply-note") == "In reply to: which branch?")
-        await opened.pilot.press(*"main", "enter")
+        await opened.pilot.press(*"main", "ctrl+s")
         await opened.until(lambda: received(comm_home, "anna"))
         head, rest = received(comm_home, "anna")[0].split("\n", 1)
         assert head.startswith("@anna wrote at 2")
@@ -72,7 +72,7 @@ async def test_user_steps_in_as_themselves_and_only_tab_changes_the_recipient(co
         assert "from You to anna" in opened.screen_text()
         await opened.pilot.press("tab")
         await opened.until(lambda: "from You to bob" in opened.screen_text())
-        await opened.pilot.press("enter")
+        await opened.pilot.press("ctrl+s")
         await opened.until(lambda: "You, bob" in opened.widget_text("#thread-title") and page_texts(opened))
         sent = read_inbox(comm_home, "bob")[-1]
         assert (sent["from"], [sent["msg"]]) == (ME, page_texts(opened))
@@ -97,7 +97,7 @@ async def test_each_conversation_keeps_its_draft_over_a_restart(comm_home):
         await open_mail(opened, "bob")
         assert compose_area(opened).text == "x"
         assert "Draft: y" in opened.screen_text()
-        type_ahead(opened, "j", "r", "z", "enter")
+        type_ahead(opened, "j", "r", "z", "ctrl+s")
         await opened.until(lambda: received(comm_home, "carl"))
         assert received(comm_home, "carl")[0].endswith(":\n> two\n\nyz")
 
@@ -108,10 +108,10 @@ async def test_reply_that_is_not_delivered_says_why_and_can_be_sent_again(comm_h
         await open_mail(opened, ME)
         await opened.pilot.press("r")
         await opened.until(lambda: "is offline" in opened.widget_text("#reply-note"))
-        await opened.pilot.press(*"hi", "enter", "escape")
+        await opened.pilot.press(*"hi", "ctrl+s", "escape")
         await opened.until(lambda: "Not delivered: FAILED -> @anna: no live" in opened.widget_text("#reply-note"))
         put_entries(comm_home, anna=IDLE)
-        await opened.pilot.press("r", "enter")
+        await opened.pilot.press("r", "ctrl+s")
         await opened.until(lambda: page_texts(opened) == ["hello", "hi"] and not opened.widget_text("#reply-note"))
 
 
@@ -145,7 +145,7 @@ async def test_number_answers_the_question_in_sight_once_it_could_be_read(comm_h
         await opened.pilot.press("2")
         await opened.until(lambda: "You answer" in body(opened) and body(opened).count("your answer") == 1)
         assert "> Build which?\n  next" in body(opened)
-        await opened.pilot.press("enter", "k", "r", *"both", "enter")
+        await opened.pilot.press("enter", "k", "r", *"both", "ctrl+s")
         await opened.until(lambda: "owe" not in opened.widget_text("#thread-title"))
         answers = [text.split("\n")[0] for text in received(comm_home, "anna")]
         assert answers == ["[answer 0000000a 2] next", "[answer 0000000b] both"]
@@ -159,7 +159,7 @@ async def test_question_that_arrives_above_an_open_and_empty_box_is_answered_fro
         await opened.pilot.press("r")
         ask(home, "0000000a", "Build which?")
         await opened.until(lambda: opened.widget_text("#reply-note") == "This answers: Build which?")
-        await opened.pilot.press("1", "enter")
+        await opened.pilot.press("1", "ctrl+s")
         await opened.until(lambda: received(comm_home, "anna"))
         assert received(comm_home, "anna")[0].startswith("[answer 0000000a 1] main")
 
@@ -170,7 +170,7 @@ async def test_reply_to_a_later_message_leaves_a_question_open(comm_home):
     mail_to(home, ME, "the build is green")
     async with joined_dashboard(comm_home) as opened:
         await open_mail(opened, ME)
-        await opened.pilot.press("r", *"ok", "enter")
+        await opened.pilot.press("r", *"ok", "ctrl+s")
         await opened.until(lambda: "Delivered" in opened.widget_text("#message"))
         assert received(comm_home, "anna") == ["ok"]
         assert opened.app.machine_state.answered == {}
@@ -216,7 +216,7 @@ async def test_box_keeps_its_text_through_a_change_of_window_and_the_deletion_of
     async with joined_dashboard(comm_home) as opened:
         drafts = opened.app.dashboard.drafts
         await open_mail(opened, ME)
-        await opened.pilot.press("r", "a", "enter")
+        await opened.pilot.press("r", "a", "ctrl+s")
         await opened.until(lambda: "FAILED" in opened.widget_text("#message"))
         opened.app.post_message(AppBlur())
         await opened.until(lambda: not opened.app.app_focus)
