@@ -66,11 +66,12 @@ Stop the background service if one is running, and start the installed version. 
 Usage: sotd restart
 """,
     "moved": """\
-Tell sot-tui that a folder has moved, so that the agents in it keep their addresses and messages.
+Tell sot-tui that a folder has moved, so that its projects keep their agents, tasks, decisions and approvals.
 
 Usage: sotd moved OLD [NEW]
 
 NEW defaults to your home folder. Close the dashboard and stop the background service first.
+It also repairs git's links to the worktrees. If you have copied your home to a new machine, OLD is the old one's name.
 """,
     "session-socket-path": """\
 Print the path of a background service's socket.

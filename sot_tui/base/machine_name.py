@@ -45,10 +45,12 @@ def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfoProvid
     return stored_name if is_this_machine else current
 
 
-def store_machine_name(disk: Disk, environ: Mapping[str, str], procs: ProcessInfoProvider) -> None:
-    """Store the machine's name and id. Raises OSError."""
+def store_machine_name(
+    disk: Disk, environ: Mapping[str, str], procs: ProcessInfoProvider, name: str | None = None
+) -> None:
+    """Store the machine's id with its name, which by default stays as it is. Raises OSError."""
     stored = JsonFile(disk, machine_name_file_path(environ))
-    fields = {"id": procs.machine_id(), "name": get_stable_machine_name(environ, procs)}
+    fields = {"id": procs.machine_id(), "name": name or get_stable_machine_name(environ, procs)}
     with suppress(FileNotFoundError, DamagedFileError):
         if stored.read(dict) == fields:
             return

@@ -125,6 +125,7 @@ _INHERITED_FIELDS = (
     "decisions",
     "reviews",
     "shell_landings",
+    "missing_folders",
     "turns",
     "last_turn_number",
 )

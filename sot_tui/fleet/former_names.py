@@ -33,12 +33,13 @@ def find_data_under_old_host_or_path(
     home: CommHome, environ: Mapping[str, str], host: str
 ) -> Iterator[tuple[str, str]]:
     """Yield each kind of data left under an old host name or path, with the shell command that recovers it."""
-    for old in _find_previous_host_names(home, environ, host):
+    for old in find_previous_host_names(home, environ, host):
         problem = f"the agents from when this machine was called {old} are not shown, and may still run"
-        yield (
-            f"{problem}; run this, then reopen the dashboard or run `sotd restart`",
-            f"export SOT_SELF_HOST={shell_quote(old)}",
-        )
+        if environ.get("SOT_SELF_HOST"):
+            step = f"export SOT_SELF_HOST={shell_quote(old)}"
+            yield f"{problem}; run this, then reopen the dashboard or run `sotd restart`", step
+        else:
+            yield f"{problem}; close the dashboard and run", f"sotd stop; sotd moved {shell_quote(old)}"
     homes = sorted(set(_find_previous_home_folders(home, environ, host)))
     for old in homes:
         problem = (
@@ -113,7 +114,7 @@ def migrate_snoozes_and_unopened_mail(home: CommHome, environ: Mapping[str, str]
     return migrated
 
 
-def _find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
+def find_previous_host_names(home: CommHome, environ: Mapping[str, str], host: str) -> Iterator[str]:
     """Yield the host names that this machine had earlier, as found in the saved configs of agent terminals.
 
     Other machines may share the config folder. So a name counts only if a terminal saved under it also has files in

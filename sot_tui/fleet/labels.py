@@ -90,7 +90,11 @@ def find_project(agent: AgentView, name: str, machine: str) -> Project:
         root = agent.row.root
     else:
         root = agent.root
-    return _find_project_of_folder(root, name, machine)
+    project = _find_project_of_folder(root, name, machine)
+    parent, _, git_folder = agent.check.repository.rpartition("/") if agent.check else ("", "", "")
+    # A worktree keeps its folder's name when its project is renamed.
+    is_renamed = git_folder == ".git" and os.path.basename(parent) != project.name and split_worktree_path(root)[0]
+    return _find_project_of_folder(parent, name, machine) if is_renamed else project
 
 
 @lru_cache(8192)

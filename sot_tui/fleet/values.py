@@ -16,7 +16,7 @@ from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses i
 from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.registry import LIVE_SECS
-from sot_tui.fleet.lifecycle.records import StartedTask  # noqa: TC001  (as above)
+from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
@@ -617,11 +617,16 @@ class Fleet(NamedTuple):
     """The temporary stops for which the engine has decided whether to queue a "continue". None if nothing decides."""
     format_warnings: Mapping[str, FormatWarning] = MappingProxyType({})
     """By `AgentView.id`."""
+    missing_folders: Mapping[str, MissingFolder] = MappingProxyType({})
+    """The recorded tasks whose worktrees are gone, by `AgentView.work_folder`."""
+    hidden_rows: tuple[str, ...] = ()
+    """The ids of stored terminals that are not loaded, as under another host name. Nothing about them is forgotten."""
 
     @property
     def has_task_records(self) -> bool:
         """False if no agent can have a phase, so that a command need not load the code that decides it."""
-        return any((self.started_tasks, self.checks, self.decisions, self.shell_landings, self.git, self.pull_requests))
+        records = (self.started_tasks, self.checks, self.decisions, self.shell_landings, self.missing_folders)
+        return any((*records, self.git, self.pull_requests))
 
     @property
     def are_terminals_unknown(self) -> bool:

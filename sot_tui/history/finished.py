@@ -1,4 +1,4 @@
-"""Lists the turns that agents finished today and this week, from their transcripts and git. Nothing is stored.
+"""Lists the turns that agents finished today and this week, from their transcripts, the tasks' records and git.
 
 A prompt that was interrupted, or typed while the agent was working, is counted in the turn that the next answer ends. A
 turn's duration excludes the time that the agent spent waiting for a prompt.
@@ -17,6 +17,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.history import merge_status, search
 from sot_tui.history.files import parse_transcript_events
+from sot_tui.history.recorded_status import RecordedTurns, TurnStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -70,13 +71,19 @@ def list_finished_turns(
     files = (file for file in archive.list_files() if file.modified_at >= since and is_valid_conversation_id(file.id))
     # Deduplicate by key, because not every forked conversation marks the turns that it copied.
     turns = {key: turn for file in files for key, turn in _read_finished_turns(archive, file) if turn.ended >= since}
-    get_branch = cache(partial(merge_status.BranchMergeHistory, archive.home, since=since))
+    get_branch = cache(partial(merge_status.BranchMergeHistory, since=since))
+    recorded = RecordedTurns(archive.environ)
     keyed_turns = []
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
-            branch = get_branch(turn.hit.folder, turn.branch)
-            changed, state = branch.get_turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
-            keyed_turns.append(((turn.ended < today, branch.project), turn._replace(files=changed, state=state)))
+            status = recorded.find_status(turn.hit.folder, turn.files, turn.hit.at, turn.ended)
+            if status is None:
+                branch = get_branch(turn.hit.folder, turn.branch)
+                changed, state = branch.get_turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
+                status = TurnStatus(branch.project, changed, state)
+            key = (turn.ended < today, status.project)
+            keyed_turns.append((key, turn._replace(files=status.files, state=status.state)))
+    archive.skipped |= recorded.describe_damage()
     return [
         FinishedTurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])
         for (earlier, project), members in groupby(sorted(keyed_turns, key=lambda item: item[0]), lambda item: item[0])

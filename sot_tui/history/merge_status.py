@@ -1,6 +1,7 @@
 """Asks git about an agent's past turn: its project, the files it changed, and whether they were merged.
 
-Git is queried once per folder and branch. A deleted branch counts as merged only if there is evidence of the merge.
+It is asked only about work that has no outcome in the repository's records (`recorded_status.py`), and once per folder
+and branch. A deleted branch counts as merged only if there is evidence of the merge.
 """
 
 from __future__ import annotations
@@ -10,15 +11,11 @@ import re
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.work import checkout, git
 from sot_tui.work.branches import landed, refs as branch_refs
-from sot_tui.work.merges import records as merge_records
 from sot_tui.work.timed_process import GitReader
-
-if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
 
 MERGED = "merged"
 NOT_MERGED = "not merged"
@@ -46,13 +43,12 @@ def locate_removed_worktree(folder: str) -> tuple[str, str]:
 class BranchMergeHistory:
     """The commits and uncommitted files of one branch since a given time, used to tell whether a turn was merged."""
 
-    def __init__(self, home: CommHome, folder: str, name: str, since: float) -> None:
+    def __init__(self, folder: str, name: str, since: float) -> None:
         """Read the history of the branch `name` in `folder`, which may be a worktree that has been removed.
 
         A git error leaves the status `UNKNOWN`. A folder outside git has the status "", since it has nothing to merge.
         """
         removed_top, repository = locate_removed_worktree(folder)
-        self._home = home
         self.top = removed_top or folder
         self.project = repository or folder
         self._base = ""
@@ -97,8 +93,6 @@ class BranchMergeHistory:
         reader = GitReader(top)
         target = branch_refs.read_branch_refs(reader, self._base)
         merges = _find_merged_commit_ranges(top, name, base, since)
-        known_tips = {tip for _, tip in merges}
-        merges += [(old, tip) for old, tip in self._list_landed_commit_ranges(top, name) if tip not in known_tips]
         # A deleted branch is judged by the commits that were squashed or merged from it.
         revisions = [ref, *squashed] if ref in refs else [*squashed, *(new for _, new in merges)]
         comparisons = [
@@ -126,16 +120,6 @@ class BranchMergeHistory:
         if not comparisons[0].is_merged:
             return NOT_MERGED
         return MERGED if merges or squashed or comparisons[0].squashed else ""
-
-    def _list_landed_commit_ranges(self, top: str, name: str) -> list[tuple[str, str]]:
-        """Return a (from, to) commit range for each of our landings that put the branch's own commits in the base.
-
-        Git has no trace of a branch that was fast-forwarded in a landing of several, because the base moves only once.
-        """
-        records = merge_records.read_merge_records(self._home, git.find_common_git_folder(top))
-        own = (record for record in records if record.branch == name and record.method != merge_records.CLEAN_UP)
-        base = git.to_full_ref_name(self._base)
-        return [(item.start or item.old, item.tip) for item in own if git.is_known_ancestor(top, item.tip, base)]
 
     def get_turn_files_and_merge_status(
         self, edited: tuple[str, ...], began: float, ended: float

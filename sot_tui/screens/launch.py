@@ -152,6 +152,7 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
 
         if not app.dashboard.only_machine:
             await set_up.offer_missing_setup(app.machine_state, home)
+            await _report_moved_project(app)
     except Exception as error:  # noqa: BLE001  (`main` raises it)
         app.crash = app.crash or error
         connection.start()  # closing the app waits for commands
@@ -160,6 +161,15 @@ async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, ho
     gc.freeze()
     gc.set_threshold(_GC_THRESHOLD)
     gc.enable()
+
+
+async def _report_moved_project(app: SotApp) -> None:
+    """Only the window knows in which project the user has opened it. The engine may have been running before."""
+    from sot_tui.fleet.moved_projects import describe_move  # noqa: PLC0415  (not in the first frame)
+
+    with suppress(OSError):  # the current folder is gone
+        if move := await asyncio.to_thread(describe_move, os.environ, "."):
+            app.machine_state.show_error(f"{move.sentence}. {move.advice}")
 
 
 async def _paint_agent_list_before_engine_loads(app: SotApp, connection: EngineConnection) -> None:

@@ -61,6 +61,7 @@ CHECKS = (
     hook_checks.check_hooks_and_plugins_of_agents,
     format_checks.check_screens_and_logs,
     project_checks.check_project,
+    project_checks.check_disk_use,
     notifier_checks.check_notifications,
     terminal_checks.check_terminal,
 )

@@ -1,6 +1,6 @@
-"""Finds out whether the work that a task waits for is merged, also after its worktree and branch are gone.
+"""Finds out whether the work that a task waits for is merged.
 
-`tui/awaited.json` keeps the last commit that was seen in each such worktree. `branches/landed.py` then decides.
+While its worktree is there, git tells. Afterwards the repository's record of the task does.
 """
 
 from __future__ import annotations
@@ -8,17 +8,15 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import paths
-from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import SotError, UnreadableError
-from sot_tui.base.json_file import JsonFile
-from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.base.git.known_repositories import find_records_of_folder, remember_repository
+from sot_tui.base.git.task_records import Outcome
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import changes, git
-from sot_tui.work.branches import landed, refs, start_point
-from sot_tui.work.merges import records
+from sot_tui.work import changes
+from sot_tui.work.branches import start_point
+from sot_tui.work.outcomes import judging, recording
+from sot_tui.work.outcomes.arrival import WorkArrival
 from sot_tui.work.pulls import matching, tracking
-from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -28,23 +26,17 @@ if TYPE_CHECKING:
 FETCH_SECS = 120.0
 GONE_SECS = 20.0
 """How often the base of a pushed branch is fetched, and how often a removed worktree's work is looked for."""
-_KEPT_FOLDERS = 1000
 
 
 class AwaitedWork(NamedTuple):
-    """What was last seen of the work in one worktree, which is enough to look for it once the worktree is gone."""
+    """The state of the work in one worktree."""
 
     repository: str = ""
     """The git folder that the project's worktrees share."""
-    branch: str = ""
     base: str = ""
-    commit: str = ""
-    """Empty unless one commit is known to hold all of the work."""
-    tree: str = ""
     is_pushed: bool = False
     is_merged: bool = False
     is_gone: bool = False
-    seen_at: float = 0.0
 
 
 class AwaitedWorkReader:
@@ -58,7 +50,7 @@ class AwaitedWorkReader:
         self._home = home
         self._folder = folder
         self._since = since
-        self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/awaited.json")
+        self._environ = environ
         self._snapshot: changes.GitSnapshot | None = None
         self._work = AwaitedWork()
         self._stamp = object()
@@ -86,58 +78,32 @@ class AwaitedWorkReader:
         return self._work
 
     def _read_worktree(self, checked_commit: str) -> AwaitedWork:
-        """Read the worktree, and store the commit that holds all of its work, if there is one."""
+        """Read the worktree, and have it recorded if one commit holds all of its work."""
         snapshot = changes.read_git_snapshot(self._folder)
         tree = snapshot.work_tree
         if snapshot.files is None:
             raise UnreadableError(", ".join(snapshot.notes))
-        earlier = self._load().get(self._folder, AwaitedWork())
-        if not snapshot.files and not snapshot.has_landed:
-            commit = ""  # no work yet, which must not count as merged
-        elif snapshot.clean:
-            commit = tree.head
-        elif checked_commit:
-            commit = checked_commit
-        else:
-            commit = earlier.commit if earlier.tree == snapshot.tree else ""
-        work = AwaitedWork(
+        has_work = bool(snapshot.files) or snapshot.has_landed
+        if tree.git_folder != tree.common and has_work and (snapshot.clean or checked_commit):
+            remember_repository(self._environ, tree.common)
+            recording.record_work(self._folder, recording.TaskLabel(checked_commit=checked_commit or None))
+        self._snapshot = snapshot
+        return AwaitedWork(
             repository=tree.common,
-            branch=tree.branch,
             base=tree.base,
-            commit=commit,
-            tree=snapshot.tree,
             is_pushed=bool(matching.fingerprint_pushed_state_of_branch(tree)),
             is_merged=snapshot.to_git_status_summary().is_merged,
-            seen_at=max(self._since, self._home.clock.now()),
         )
-        with self._file.hold_lock():
-            others = [pair for pair in self._load().items() if pair[0] != self._folder][-_KEPT_FOLDERS:]
-            self._file.write({"folders": encode_value(dict([*others, (self._folder, work)]))})
-        self._snapshot = snapshot
-        return work
 
     def _find_removed_work(self) -> AwaitedWork:
-        """Look for a removed worktree's work in its base: by our merge records, then by its branch or last commit."""
-        work = self._load().get(self._folder, AwaitedWork())._replace(is_gone=True, is_merged=False)
-        if work.seen_at < self._since or not work.base:
+        records = find_records_of_folder(self._environ, self._folder)
+        record = records.find_in_folder(self._folder) if records else None
+        if records is None or record is None or (record.seen_at or 0.0) < int(self._since):
             return AwaitedWork(is_gone=True)
-        reader = GitReader(work.repository)
-        candidates = [
-            (record.target, record.tip)
-            for record in reversed(records.read_merge_records(self._home, work.repository))
-            if record.branch == work.branch and (parse_timestamp(record.at) or 0) >= int(self._since)
-        ]
-        tip = git.read_output_or_empty(work.repository, "rev-parse", "-q", "--verify", refs.HEADS + work.branch)
-        candidates.append(
-            (work.base, tip if tip and landed.has_commit_made_on_branch(reader, work.branch) else work.commit)
-        )
-        for base, commit in candidates:
-            with suppress(UnreadableError):  # that base is gone too
-                if commit and landed.compare_commit_with_target_branch(reader, base, commit).is_merged:
-                    return work._replace(base=base, is_merged=True)
-        return work
-
-    def _load(self) -> dict[str, AwaitedWork]:
-        return self._file.read_or_default(
-            lambda fields: {key: decode_stored(AwaitedWork, data) for key, data in fields["folders"].items()}, {}
-        )
+        records = judging.read_current_records(records.common)
+        record = records.by_id.get(record.id, record)
+        with suppress(UnreadableError):  # its base is gone too
+            record = judging.judge_task(records, record)
+        is_merged = record.outcome in {Outcome.LANDED, Outcome.NO_CHANGE}
+        base = WorkArrival(records.common, record).target if is_merged else record.target
+        return AwaitedWork(records.common, base, self._work.is_pushed, is_merged, is_gone=True)

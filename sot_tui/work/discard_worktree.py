@@ -7,15 +7,19 @@ and the removal itself forces nothing. The only branch that is deleted is the on
 from __future__ import annotations
 
 import shlex
+from contextlib import suppress
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_worktree_name
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.branches import landed, refs
 from sot_tui.work.merges import target as targets, uncommitted
+from sot_tui.work.outcomes import lost_folders, recording
+from sot_tui.work.outcomes.arrival import WorkArrival
 
 if TYPE_CHECKING:
+    from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
 
@@ -34,7 +38,7 @@ def describe_nested_repository(tree: Worktree) -> str:
     return f"{nested[0]} in it is another repository" if nested else ""
 
 
-def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tuple[str, str]:
+def save_work_and_remove_worktree(repo: Repository, state: WorktreeState, record: TaskRecord | None) -> tuple[str, str]:
     """Discard a worktree that the guards in `removal.py` have let go. Raises SotError if it stays.
 
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
@@ -52,6 +56,8 @@ def save_work_and_remove_worktree(repo: Repository, state: WorktreeState) -> tup
     # Save the work that no other branch has.
     if not tree.missing:
         head = _commit_uncommitted_files(tree, first_name)
+    elif record:
+        head = _commit_kept_files(top, record, head)
     # If the worktree has switched to another branch, the tip of its own branch must be saved too.
     other_tip = own_tip if own_branch != tree.branch else ""
     tips = dict.fromkeys(filter(None, (head, other_tip)))
@@ -100,6 +106,31 @@ def _commit_uncommitted_files(tree: Worktree, branch: str) -> str:
     return uncommitted.create_preview_commit(tree, names, _UNCOMMITTED_SUBJECT, may_sign=False)
 
 
+def _commit_kept_files(top: str, record: TaskRecord, head: str) -> str:
+    """Like `_commit_uncommitted_files`, for a task whose folder is gone. `head` is its branch's last commit."""
+    if not record.has_kept_work or record.commit == record.head:
+        return head
+    tree = lost_folders.find_latest_files(top, record, head)
+    parent = head
+    if tree is None:  # they do not fit its later commits, so both are saved
+        name = worktrees.branch_name_for_worktree(record.name)
+        remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, name, head)
+        tree = f"{record.commit}^{{tree}}"
+        parent = f"{record.commit}^"
+    arguments = ("commit-tree", "--no-gpg-sign", "-m", _UNCOMMITTED_SUBJECT, "-p", parent, tree)
+    return git.read_output(top, *arguments, extra_env=git.PLACEHOLDER_IDENTITY)
+
+
+def discard_pruned_task(common: str, record: TaskRecord) -> None:
+    """Discard the kept work of a task whose worktree git no longer lists. Its branch, if it has one, stays."""
+    head = WorkArrival(common, record).tip or record.head
+    if head and record.commit:
+        name = worktrees.branch_name_for_worktree(record.name)
+        commit = _commit_kept_files(common, record, head)
+        remove_worktree.save_commit_as_backup_ref(common, landed.DISCARDED_REFS, name, commit)
+    recording.record_discard(common, record.id)
+
+
 def get_name(repo: Repository, state: WorktreeState) -> str:
     """Return the name by which any worktree is discarded and restored: that of its folder, without `REPO-wt-`."""
     name = state.shortname or worktrees.worktree_name_from_path(state.tree.path, repo.project_path)
@@ -113,18 +144,24 @@ def _without(repo: Repository, tree: Worktree) -> Repository:
 
 
 def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.NewWorktree:
-    """Recreate the newest discarded worktree of that name, with its uncommitted files. Raises SotError."""
+    """Recreate the deleted or discarded worktree of that name, with its uncommitted files. Raises SotError, OSError."""
+    common = git.find_common_git_folder(folder)
+    lost = lost_folders.find_lost_task(common, shortname)
+    if lost:
+        return lost_folders.restore_folder(common, lost)
     pattern = f"{landed.DISCARDED_REFS}/{worktrees.branch_name_for_worktree(shortname)}/"
     options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
     newest = git.read_output(folder, "for-each-ref", *options, pattern)
     if not newest:
         raise RefusedError(
-            f"no worktree named {shortname} was discarded in this project; nothing was made. "
+            f"no worktree named {shortname} was deleted or discarded in this project; nothing was made. "
             "`git for-each-ref refs/sot-tui/discarded` lists them"
         )
     ref, tip, subject = newest.split(" ", 2)
     worktree = new_worktree.create_worktree(folder, shortname, base, tip=tip)
     if subject == _UNCOMMITTED_SUBJECT:
         git.read_output(worktree.path, "reset", "--quiet", "HEAD~")
+    with suppress(SotError, OSError):  # it is then recorded as a new task
+        recording.record_return(common, worktree.path)
     git.read_output(folder, "update-ref", "-d", ref, tip)
     return worktree

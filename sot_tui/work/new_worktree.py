@@ -70,7 +70,7 @@ def create_worktree(
         warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
         warnings += _create_missing_base_branch(top, start)
         origin = WorktreeOrigin(start.base, start.commit, fallbacks)
-        warnings += _equip(path, ignored_files.find_source_checkout(folder), origin)
+        warnings += equip_worktree(path, ignored_files.find_source_checkout(folder), origin)
         journal.end_operation()
     return NewWorktree(path, start.name, tuple(warnings))
 
@@ -79,7 +79,7 @@ def recreate_worktree(top: str, path: str, branch: str, origin: WorktreeOrigin |
     """Bring back the worktree of an existing branch, and return any warnings. Raises RefusedError."""
     if os.path.lexists(path):
         raise RefusedError(f"{path} is there already")
-    return [*_check_out(top, path, branch), *_equip(path, top, origin)]
+    return [*_check_out(top, path, branch), *equip_worktree(path, top, origin)]
 
 
 def _check_out(top: str, path: str, branch: str, lock: int | bytes = b"") -> list[str]:
@@ -94,7 +94,7 @@ def _check_out(top: str, path: str, branch: str, lock: int | bytes = b"") -> lis
     raise RefusedError(result.error)
 
 
-def _equip(path: str, source: str, origin: WorktreeOrigin | None) -> list[str]:
+def equip_worktree(path: str, source: str, origin: WorktreeOrigin | None) -> list[str]:
     """Give a new checkout the ignored files and hooks of `source`, and mark it as ours. Return any warnings."""
     git_folder = worktrees.read_gitdir_from_dot_git_file(path)
     warnings = _mark_setup_as_pending(git_folder)

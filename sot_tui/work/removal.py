@@ -7,13 +7,16 @@ the steps in git.
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.base import paths
-from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.shell_landings import read_landing_folders
+from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.work import discard_worktree, git, remove_worktree, side_folders, worktrees
+from sot_tui.work.outcomes import judging, lost_folders, recording
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import teardown
 
@@ -21,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from sot_tui.base.clock import Clock
+    from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.comm.home import CommHome
     from sot_tui.work.git import Repository
     from sot_tui.work.worktrees import Worktree, WorktreeState
@@ -90,12 +94,32 @@ def remove(
     if not state.tree.missing:
         before_teardown()
         remove_worktree.tear_down(clock, state.tree.path, terms.consent.teardown)
+    common = git.find_common_git_folder(repo.main.path)
+    record = _find_record(common, state.tree, is_merged=not terms.discards)
     if terms.discards:
-        result = RemovalResult(*discard_worktree.save_work_and_remove_worktree(repo, state))
+        result = RemovalResult(*discard_worktree.save_work_and_remove_worktree(repo, state, record))
     else:
         result = RemovalResult("", remove_worktree.remove_worktree_and_branch(repo, state.tree))
+    if record:
+        with suppress(SotError, OSError):  # its refs stay, and it reads as a task whose folder is gone
+            if terms.discards:
+                recording.record_discard(common, record.id)
+            else:
+                recording.record_removal(common, record.id, state.base)
     side_folders.delete_orphans(side_folders.CACHES)
     return result
+
+
+def _find_record(common: str, tree: Worktree, *, is_merged: bool) -> TaskRecord | None:
+    """Return the record of a worktree's task, after a last look at whether it was merged by someone else."""
+    with suppress(SotError, OSError):
+        record = recording.find_record_before_removal(common, tree.path)
+        if is_merged and (record is None or record.outcome not in {Outcome.LANDED, Outcome.NO_CHANGE}):
+            recording.record_work(tree.path)
+        elif record:
+            judging.judge_task(read_task_records(common), record)
+        return recording.find_record_before_removal(common, tree.path)
+    return None
 
 
 def _find_running_landing(tree: Worktree) -> str:
@@ -141,6 +165,8 @@ def _read_worktree(home: CommHome, folder: str) -> tuple[Repository, WorktreeSta
 
 def plan_discard(home: CommHome, folder: str, handle: str, rows: Collection[str]) -> tuple[str, tuple[str, ...]]:
     """Return why a worktree would stay once its agent is gone, and the ignored files that it would lose."""
+    if lost_folders.find_lost_task_in(folder):
+        return "", ()
     repo, state = _read_worktree(home, folder)
     terms = RemovalTerms(discards=True, deletes_ignored=True, ending_addresses=(handle,), ending_rows=rows)
     return find_reason_to_keep(repo, state, terms), state.blocking_ignored or ()
@@ -148,15 +174,36 @@ def plan_discard(home: CommHome, folder: str, handle: str, rows: Collection[str]
 
 def discard_worktree_of_removed_agent(home: CommHome, folder: str, consent: RemovalConsent) -> str:
     """Discard the worktree at `folder`, and return a message for the user. Raises SotError if it stays."""
+    if lost := lost_folders.find_lost_task_in(folder):
+        common, record = lost
+        repo = git.find_repository(common)
+        return _describe_discard(repo, record.branch, discard_lost_task(home, repo, record))
     remove_worktree.wait_until_folder_is_unused(home.clock, folder, ignore_setup=True)
     repo, state = _read_worktree(home, folder)
-    tree = state.tree
-    restore, branch_error = remove(home.clock, repo, state, RemovalTerms(discards=True, consent=consent))
-    if branch_error:
-        return f"Removed the worktree of {tree.branch}; the branch stays: {branch_error}"
+    result = remove(home.clock, repo, state, RemovalTerms(discards=True, consent=consent))
+    return _describe_discard(repo, state.tree.branch or state.tree.path, result)
+
+
+def _describe_discard(repo: Repository, name: str, result: RemovalResult) -> str:
+    if result.branch_error:
+        return f"Removed the worktree of {name}; the branch stays: {result.branch_error}"
     project = paths.abbreviate_home(repo.main.path, os.path.expanduser("~"))
-    hint = f". To get it back, run in {project}: {restore}" if restore else ""
-    return f"Discarded {tree.branch or tree.path}{hint}"
+    hint = f". To get it back, run in {project}: {result.restore_command}" if result.restore_command else ""
+    return f"Discarded {name}{hint}"
+
+
+def discard_lost_task(home: CommHome, repo: Repository, record: TaskRecord) -> RemovalResult:
+    """Discard the work of a task whose folder is gone, whether or not git still lists that. Raises SotError."""
+    common = git.find_common_git_folder(repo.main.path)
+    folder = read_task_records(common).get_folder(record)
+    tree = next((tree for tree in repo.linked if tree.missing and os.path.realpath(tree.path) == folder), None)
+    if tree:
+        return remove(home.clock, repo, read_state(home, repo, tree), RemovalTerms(discards=True))
+    try:
+        discard_worktree.discard_pruned_task(common, record)
+    except OSError as error:
+        raise RefusedError(describe_error(error)) from error
+    return RemovalResult(lost_folders.format_restore_command(record.name) if record.commit else "", "")
 
 
 def discard_throwaway_worktree(home: CommHome, folder: str) -> None:

@@ -14,6 +14,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import base_branch, landed
+from sot_tui.work.outcomes.turn_refs import LASTING_REFS
 from sot_tui.work.working_copy import disposable, teardown
 
 if TYPE_CHECKING:
@@ -238,7 +239,7 @@ def _save_unreachable_commits(top: str, tree: Worktree) -> None:
 
 def _save_reflog_commits(top: str, tree: Worktree, *refs: str) -> None:
     """Save the commits that only the reflogs of `refs`, or the worktree's private refs, keep reachable."""
-    others = ("--not", "--branches", "--glob=refs/sot-tui/*")
+    others = ("--not", "--branches", *LASTING_REFS)
     candidates = git.read_output(tree.path, "rev-list", "--walk-reflogs", *refs, "--").split()
     candidates += git.read_output(tree.path, "for-each-ref", "--format=%(objectname)", "refs/worktree").split()
     unreachable = git.read_output(

@@ -34,15 +34,23 @@ def create(kind: str, owner: str) -> str:
     return path
 
 
-def delete_orphans(kind: str) -> None:
-    """Delete the side folders whose owners have been deleted or moved. What cannot go now is tried next time."""
+def read_owners(kind: str) -> dict[str, str]:
+    """Return the owner of each side folder, by that folder's path."""
     root = f"{paths.tui_state_folder(os.environ)}/{kind}"
+    owners = {}
     with suppress(OSError):
         for name in os.listdir(root):
-            link = f"{root}/{name}/{_OWNER_LINK}"
-            if os.path.islink(link) and not os.path.exists(link):
-                with suppress(OSError):
-                    delete_path(f"{root}/{name}")
+            with suppress(OSError):
+                owners[f"{root}/{name}"] = os.readlink(f"{root}/{name}/{_OWNER_LINK}")
+    return owners
+
+
+def delete_orphans(kind: str) -> None:
+    """Delete the side folders whose owners have been deleted or moved. What cannot go now is tried next time."""
+    for path, owner in read_owners(kind).items():
+        if not os.path.exists(owner):
+            with suppress(OSError):
+                delete_path(path)
 
 
 def delete_path(path: str) -> None:

@@ -13,12 +13,13 @@ from __future__ import annotations
 import fcntl
 import os
 import re
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, side_folders, worktrees
+from sot_tui.work.outcomes.turn_refs import LASTING_REFS
 from sot_tui.work.working_copy.disposable import find_files_blocking_removal
 
 if TYPE_CHECKING:
@@ -123,7 +124,9 @@ class WorktreeJournal:
     def __init__(self, repo: Repository, shortname: str) -> None:
         self._top = repo.main.path
         self._common = git.find_common_git_folder(repo.main.path)
-        self.folder = worktrees.worktree_path(repo.project_path, shortname)
+        project = repo.project_path
+        moved = (tree.path for tree in repo.linked if worktrees.is_from_former_location(project, tree.path, shortname))
+        self.folder = next(moved, worktrees.worktree_path(project, shortname))
         self.path = f"{self._common}/{JOURNAL_FOLDER}/{shortname}"
         self.lock = -1
         """The locked file descriptor, to pass to git as its stdin."""
@@ -245,14 +248,9 @@ class WorktreeJournal:
 
     def _find_git_folder(self) -> str:
         """Return the worktree's git folder in the repository, or "". It is found even if the `.git` file is gone."""
-        wanted = f"{os.path.realpath(self.folder)}/.git"
-        with suppress(FileNotFoundError):
-            for name in os.listdir(f"{self._common}/worktrees"):
-                candidate = f"{self._common}/worktrees/{name}"
-                with suppress(FileNotFoundError, NotADirectoryError), open(f"{candidate}/gitdir", "rb") as file:
-                    if os.path.realpath(os.path.join(candidate, os.fsdecode(file.read().rstrip(b"\n")))) == wanted:
-                        return candidate
-        return ""
+        links = worktrees.read_worktree_links(self._common)
+        wanted = os.path.realpath(self.folder)
+        return next((git_folder for git_folder, folder in links.items() if os.path.realpath(folder) == wanted), "")
 
     def _find_reason_to_keep_branch(self, entry: WorktreeJournalEntry) -> str:
         repo = git.find_repository(self._top)
@@ -267,7 +265,7 @@ class WorktreeJournal:
 
 def is_commit_reachable_from_other_refs(top: str, branch: str, commit: str) -> bool:
     """Return whether another local branch, or a ref that sot-tui has saved, contains `commit`."""
-    others = (f"--exclude={branch}", "--branches", "--glob=refs/sot-tui/*")
+    others = (f"--exclude={branch}", "--branches", *LASTING_REFS)
     return not git.read_output(top, "rev-list", "-n1", commit, "--not", *others, "--")
 
 

@@ -136,14 +136,29 @@ def branch_name_for_worktree(shortname: str) -> str:
 def get_standard_worktree_name(main: str, tree: Worktree) -> str:
     """Return `<name>` for a worktree at `<repo>-wt-<name>` on the branch `wt/<name>` (NAM-08), otherwise ""."""
     name = tree.branch.removeprefix(BRANCH_PREFIX) if tree.branch.startswith(BRANCH_PREFIX) else ""
-    if is_valid_worktree_name(name) and os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path):
-        return name
-    return ""
+    if not is_valid_worktree_name(name):
+        return ""
+    is_usual = os.path.realpath(worktree_path(main, name)) == os.path.realpath(tree.path)
+    return name if is_usual or is_from_former_location(main, tree.path, name) else ""
+
+
+def is_from_former_location(main: str, path: str, name: str) -> bool:
+    """Return whether we made the worktree `name` at `path` before its project was renamed or moved."""
+    if not path.endswith(f"{_NAME_INFIX}{name}") or os.path.basename(os.path.dirname(path)) != "worktrees":
+        return False
+    git_folder = os.path.realpath(read_gitdir_from_dot_git_file(path) or "/")
+    # A copy of a repository lists the original's worktrees too, but those do not lead back to it.
+    project = os.path.realpath(main)
+    return git_folder.startswith((f"{project}/", f"{project}.git/")) and os.path.isfile(f"{git_folder}/{ORIGIN_FILE}")
 
 
 def worktree_name_from_path(path: str, main: str) -> str:
     """Return `<name>` for a folder called `<repo>-wt-<name>`, given the path of the main worktree."""
-    return os.path.basename(path).removeprefix(os.path.basename(main) + _NAME_INFIX)
+    folder_name = os.path.basename(path)
+    prefix = os.path.basename(main) + _NAME_INFIX
+    if folder_name.startswith(prefix) or not paths.split_worktree_path(path)[0]:
+        return folder_name.removeprefix(prefix)
+    return folder_name.partition(_NAME_INFIX)[2] or folder_name  # the project had another name then
 
 
 def parse_worktree_list(listing: bytes) -> list[Worktree]:
@@ -227,18 +242,24 @@ def read_gitdir_from_dot_git_file(top: str) -> str:
     return os.path.normpath(os.path.join(top, link.removeprefix("gitdir: "))) if link.startswith("gitdir: ") else ""
 
 
+def read_worktree_links(common: str) -> dict[str, str]:
+    """Return the folder that git lists for each linked worktree, by its git folder, without running git."""
+    links = {}
+    with suppress(OSError):
+        for name in os.listdir(f"{common}/worktrees"):
+            git_folder = f"{common}/worktrees/{name}"
+            if os.path.isfile(f"{git_folder}/gitdir"):
+                with suppress(OSError), open(f"{git_folder}/gitdir", "rb") as file:
+                    git_file = os.fsdecode(file.read(8192)).removesuffix("\n")
+                    links[git_folder] = os.path.dirname(os.path.normpath(os.path.join(git_folder, git_file)))
+    return links
+
+
 def list_created_worktrees(top: str) -> list[str]:
     """Return the folders of the worktrees that sot-tui created in a checkout's repository, without running git."""
     link = read_gitdir_from_dot_git_file(top)
-    records = os.path.dirname(link) if link else f"{top}/.git/worktrees"
-    folders = []
-    with suppress(OSError):
-        for name in os.listdir(records):
-            path = f"{records}/{name}/gitdir"
-            if os.path.isfile(f"{records}/{name}/{ORIGIN_FILE}") and os.path.isfile(path):
-                with suppress(OSError), open(path, "rb") as file:
-                    git_file = os.fsdecode(file.read(8192)).removesuffix("\n")
-                    folders.append(os.path.dirname(os.path.normpath(os.path.join(records, name, git_file))))
+    links = read_worktree_links(os.path.dirname(os.path.dirname(link)) if link else f"{top}/.git")
+    folders = (folder for git_folder, folder in links.items() if os.path.isfile(f"{git_folder}/{ORIGIN_FILE}"))
     return sorted(filter(os.path.isdir, folders))
 
 
@@ -254,14 +275,14 @@ def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored
     `named` means that the user asked for this worktree by name. `ignored` allows git-ignored files to be deleted too.
     """
     tree = state.tree
+    if tree.missing and not tree.locked:
+        return "its folder is gone; `git worktree prune` tidies that up"
     if state.origin is None:
         return "it was not made by worktree-new"
     if not state.shortname:
         return f"it is not on the branch it was made with ({tree.branch or 'no branch'})"
     if tree.locked:
         return "git has it locked"
-    if tree.missing:
-        return "its folder is gone; `git worktree prune` tidies that up"
     if state.error or state.changes is None or state.ahead is None:
         return f"its status could not be read: {state.error or 'git did not say'}"
     if state.live:

@@ -30,6 +30,8 @@ class DecidedWork(NamedTuple):
     """The accepted files, among the review's objects. None if they changed before the engine could read them."""
     commits: tuple[str, ...] = ()
     """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
+    worktree: str | None = None
+    """The worktree's id (`folder_ids.py`), by which a rejection is found after a move. A copy has it too."""
 
 
 @json_keys(accepted_version="accepted", rejected_version="rejected", decided_at="at")

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import SotError
+from sot_tui.base.git.task_records import read_task_records
 from sot_tui.fleet import labels
 from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
 
 MAX_TASKS = 100
@@ -63,20 +60,15 @@ class MergedTaskTracker:
                 self._listed[agent_id] = listed._replace(conversation=task.conversation, account=task.account)
             if get_roster(fleet).find(agent_id):
                 continue
-            if commit := await core.pool.run(partial(_find_merge_commit, core.home, task)):
+            if commit := await core.pool.run(_find_landing, task):
                 tasks = {**core.fleet.merged_tasks, agent_id: task._replace(commit=commit)}
                 core.update_fleet(merged_tasks=dict(list(tasks.items())[-MAX_TASKS:]))
 
 
-def _find_merge_commit(home: CommHome, task: MergedTask) -> str:
-    """Return the commit with which a task's last turn was merged, or "" if it is not known to be merged."""
-    from sot_tui.work.merges import records  # noqa: PLC0415  (not in the first frame)
-
-    folder = os.path.realpath(task.folder)
-    check = task.check
-    with suppress(SotError, OSError):
-        for merge in reversed(records.read_merge_records(home, check.repository)):
-            merged_by = (parse_timestamp(merge.at) or 0) + 1  # it has whole seconds
-            if os.path.realpath(merge.folder) == folder and not check.answer_mark.is_after(merge.turn, merged_by):
-                return merge.new if records.is_merge_in_target_branch(check.repository, merge) else ""
-    return ""
+def _find_landing(task: MergedTask) -> str | None:
+    """Return the commit to which we have moved the target with a task's latest work, if we have."""
+    with suppress(SotError):
+        record = read_task_records(task.check.repository).find_in_folder(task.folder)
+        if record and record.is_own_landing:
+            return record.result
+    return None

@@ -28,7 +28,7 @@ from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_po
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns.turn_numbers import TurnCounter
-from sot_tui.fleet.agent_keys import parse_terminal_id
+from sot_tui.fleet.agent_keys import make_terminal_agent_id, parse_terminal_id
 from sot_tui.fleet.checks.current import has_local_work, is_turn_unfinished
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost
 from sot_tui.fleet.checks.turn_end import has_only_read_mail_since, read_turn_end
@@ -117,17 +117,23 @@ class CheckService:
         if self._store.records:
             self._stirred_folders.add(folder)
 
+    def retry_unread(self, folder: str) -> None:
+        """Look at a folder's result again, and check its work if that could not be read. The folder may be back."""
+        store = self._store
+        for record in list(store.records.values()):
+            if record.folder == folder and record.check.state is CheckState.NOT_RUN and not record.details.inputs.top:
+                store.records[record.agent] = record.restart(CheckState.CHECKING)
+        self._stirred_folders.add(folder)
+        store.changed.set()
+
     async def look_again(self, folders: Collection[str]) -> None:
         """Wait until the results in these folders allow for what has just happened there, such as a landing."""
         store = self._store
         checked = {record.folder for record in store.records.values() if record.folder in folders}
         if not checked:
             return
-        for record in list(store.records.values()):
-            if record.folder in checked and record.check.state is CheckState.NOT_RUN and not record.details.inputs.top:
-                store.records[record.agent] = record.restart(CheckState.CHECKING)  # its folder may be back
-        self._stirred_folders |= checked
-        store.changed.set()
+        for folder in checked:
+            self.retry_unread(folder)
         is_due = True
         while is_due:
             await asyncio.sleep(_LOOK_POLL_SECS)
@@ -282,7 +288,8 @@ class CheckService:
         """
         store = self._store
         now = self._clock.monotonic()
-        missing = store.records.keys() - {agent.id for agent in agents}
+        hidden = set(map(make_terminal_agent_id, self._core.fleet.hidden_rows))
+        missing = store.records.keys() - {agent.id for agent in agents} - hidden
         self._missing_since = {key: self._missing_since.get(key, now) for key in missing}
         for key, since in self._missing_since.items():
             self._jobs.cancel(key)

@@ -44,6 +44,6 @@ class UnblockResult(ResultWithErrorField):
 
 @frozen
 class UnblockTask(UsesCallerEnvironment, Command[UnblockResult], name="unblock_task", access=USER_ONLY, if_refused=""):
-    """Move a task off the rejected work that it builds on, or work out what its agent must do before it can land."""
+    """Move a task off rejected work, bring its folder back, or work out what its agent must do before it can land."""
 
     agent: str

@@ -1,29 +1,31 @@
 """`sotd moved`: updates the stored paths after a folder has moved (docs/internals/engine.md).
 
 A project's absolute path is stored in the records of terminals, in registry entries, in identity files and in the files
-that say who owns an address. Only this machine's records are changed. Each file is replaced atomically, so an
-interrupted run can simply be repeated.
+that say who owns an address; `moved_tasks.py` has the rest. Only this machine's records are changed. Each file is
+replaced atomically, so an interrupted run can simply be repeated.
 """
 
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths
+from sot_tui.base import machine_name, paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
-from sot_tui.caller import identity, self_files
-from sot_tui.comm import names, registry
+from sot_tui.base.program import shell_quote
+from sot_tui.caller import identity, self_files, user_check
+from sot_tui.comm import mounts, names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
+from sot_tui.engine.daemon.moved_tasks import FolderMove, MovedTasks
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry_json import Registry
@@ -32,14 +34,37 @@ if TYPE_CHECKING:
 def rewrite_paths_after_folder_move(home: CommHome, environ: Mapping[str, str], old: str, new: str = "") -> str:
     """Update the stored paths after the folder `old` has moved to `new`, which defaults to the home folder.
 
-    Return a message for the user. Raises RefusedError and OSError.
+    `old` may also be the name of the machine from which the home was copied. Return a message for the user.
+    Raises RefusedError and OSError.
     """
+    host = names.get_configured_host_name(environ, home.procs)
+    if not new and old in former_names.find_previous_host_names(home, environ, host):
+        with _keep_engines_out(home, environ):
+            return _continue_as_machine(home, environ, old)
     old = os.path.abspath(old)
     new = os.path.realpath(new or paths.home_folder(environ))
     if not os.path.isdir(new):
         raise RefusedError(f"{new} is not a folder; nothing was changed")
     if old == new or (os.path.exists(old) and os.path.realpath(old) != new):
         raise RefusedError(f"{old} still exists, so it has not moved; nothing was changed")
+    with _keep_engines_out(home, environ):
+        places = FolderMove(old, new)
+        move = _MovedFolderPathRewriter(home, environ, places)
+        folders = move.list_agent_folders()
+        tasks = MovedTasks(home, environ, places, folders)
+        is_user = not user_check.explain_why_caller_is_not_user(home, environ, os.getpid())
+        tasks.update(with_approvals=is_user)  # first, since it finds its work by the old paths below
+        move.update_registry()
+        move.update_identity_files()
+        move.update_terminal_records()
+        move.symlink_old_mail_folder_to_new()
+    if not (move.found or tasks.repositories):
+        return f"no project is recorded in {old}"
+    return f"the projects from {old} are now in {new}; restart any agent that was running during the move"
+
+
+@contextmanager
+def _keep_engines_out(home: CommHome, environ: Mapping[str, str]) -> Iterator[None]:
     held = daemon_lock.try_acquire_daemon_lock(home, environ)
     if isinstance(held, daemon_lock.DaemonLockUnavailable):
         raise RefusedError(held.reason)
@@ -47,35 +72,56 @@ def rewrite_paths_after_folder_move(home: CommHome, environ: Mapping[str, str], 
         first = "run `sotd stop`" if held.process_kind == "daemon" else "close the dashboard (q)"
         raise RefusedError(f"{first} first, then run this again; agents keep running")
     try:
-        move = _MovedFolderPathRewriter(home, environ, old, new)
-        move.update_registry()
-        move.update_identity_files()
-        move.update_terminal_records()
-        move.symlink_old_mail_folder_to_new()
+        yield
     finally:
         daemon_lock.release_daemon_lock(home, held)
-    if not move.found:
-        return f"no project is recorded in {old}"
-    return f"the projects from {old} are now in {new}; restart any agent that was running during the move"
+
+
+def _continue_as_machine(home: CommHome, environ: Mapping[str, str], name: str) -> str:
+    """Give this machine the name of the one from which the home was copied, and with it that one's agents."""
+    if environ.get("SOT_SELF_HOST"):
+        raise RefusedError("SOT_SELF_HOST names this machine; unset it first")
+    machine_name.store_machine_name(home.disk, environ, home.procs, name)
+    if machine_name.get_stable_machine_name(environ, home.procs) != name:
+        raise RefusedError(
+            f"this machine has no id to keep a name by; export SOT_SELF_HOST={shell_quote(name)} instead"
+        )
+    # On a local disk no other machine writes mail, so the record of who may can only have come with the copy.
+    record = mounts.read_lock_manager_record(home)
+    if record and record.writer != home.procs.machine_id() and mounts.is_on_local_disk(home):
+        home.disk.discard(home.lock_manager_file_path)
+    return f"this machine goes on as {name}, with its agents, tasks and messages"
 
 
 class _MovedFolderPathRewriter:
     """Rewrites the paths under a moved folder, with one method per kind of file."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str], old: str, new: str) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], places: FolderMove) -> None:
         self._home = home
         self._environ = environ
-        self._old = old
-        self._new = new
+        self._places = places
+        self._old = places.old
+        self._new = places.new
         self._host = names.get_configured_host_name(environ, home.procs)
         self.found = False
 
     def _translate_old_path_to_new(self, path: str) -> str:
         """Return a path's new location, or "" if it is not under the moved folder."""
-        if not f"{path}/".startswith(f"{self._old}/"):
+        moved = self._places.translate(path)
+        if moved is None:
             return ""
         self.found = True
-        return self._new + path.removeprefix(self._old)
+        return moved
+
+    def list_agent_folders(self) -> set[str]:
+        """Return the folders of this machine's agents, as they are stored."""
+        rows, _ = TerminalRecordStore(self._home, self._environ, self._host).load()
+        current = registry.read_registry(self._home)
+        if isinstance(current, registry.RegistryReadFailed):  # `update_registry` reports it
+            return {row.root for row in rows}
+        entries = (current.entry(handle) or {} for handle in current.entries_by_handle)
+        joined = (get_str(entry, "root") for entry in entries if registry.entry_belongs_to_host(entry, self._host))
+        return {*filter(None, joined), *(row.root for row in rows)}
 
     def _list_files(self, folder: str, suffix: str) -> list[str]:
         with suppress(FileNotFoundError):
@@ -113,7 +159,7 @@ class _MovedFolderPathRewriter:
         store = TerminalRecordStore(self._home, self._environ, self._host)
         for row in store.load()[0]:
             if root := self._translate_old_path_to_new(row.root):
-                store.save(replace(row, root=root))
+                store.save(replace(row, root=root, folder=self._places.apply(row.folder)))
 
     def symlink_old_mail_folder_to_new(self) -> None:
         """If the mail folder was inside the moved folder, create a symlink that maps its old path to its new one.

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import LogReplacedError, entry_matches_query
-from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import TRIAL_START
 from sot_tui.engine.client import (
     CONVERSATIONS_LIMIT,
@@ -35,6 +35,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.history import finished, merge_status, search, substitute_folder
 from sot_tui.history.files import TranscriptArchive
@@ -154,6 +155,7 @@ class HistoryService:
                 running.abandon_timer.cancel()
 
     async def list_finished_work(self, archive: TranscriptArchive, request: ListFinishedWork) -> FinishedTasksThisWeek:
+        await self._core.get(OutcomeTracker).catch_up()
         with archive:
             work = await self._search_pool.run(_collect_finished_work, archive, request)
         return await self._search_pool.run(_add_past_tasks, self._core, work, request.week_start)
@@ -197,10 +199,9 @@ def _collect_finished_work(archive: TranscriptArchive, request: ListFinishedWork
 def _add_past_tasks(core: EngineCore, work: FinishedTasksThisWeek, since: float) -> FinishedTasksThisWeek:
     from sot_tui.engine.history.past_tasks import list_past_tasks  # noqa: PLC0415  (not in the first frame)
 
-    try:
-        return replace(work, past_tasks=list_past_tasks(core.home, core.environ, core.fleet, since))
-    except UnreadableError as error:
-        return replace(work, warning=f"What became of the tasks is unknown: {error.message}")
+    tasks, damage = list_past_tasks(core.environ, core.fleet, since, core.home.clock.now())
+    warning = f"What became of some tasks is unknown: {damage}" if damage else work.warning
+    return replace(work, past_tasks=tasks, warning=warning)
 
 
 def _convert_turn_to_finished_task(turn: finished.FinishedTurn, *, is_headless: bool) -> FinishedTask:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.git import decision_file
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -15,8 +16,8 @@ if TYPE_CHECKING:
     from sot_tui.base.git.decisions import Decision
     from sot_tui.engine.core import EngineCore
 
-MAX_DECISIONS = 1000
-"""A decision outlasts its task, for an undo and for the next plan. The oldest are dropped."""
+MAX_PAST_ACCEPTANCES = 1000
+"""An acceptance outlasts its task, for an undo. The oldest are dropped. A rejection guards for good, and stays."""
 
 
 class DecisionStore:
@@ -56,7 +57,12 @@ class DecisionStore:
         core = self._core
         merged = {**core.fleet.decisions, **changes}
         kept = [(task_id, decision) for task_id, decision in merged.items() if decision is not None]
-        decisions = dict(sorted(kept, key=lambda item: item[1].decided_at)[-MAX_DECISIONS:])
+        decisions = dict(sorted(kept, key=lambda item: item[1].decided_at))
+        if len(decisions) > MAX_PAST_ACCEPTANCES:
+            listed = {agent.task_id for agent in get_roster(core.fleet)}
+            past = [key for key, decision in decisions.items() if not (decision.rejected_version or key in listed)]
+            for task_id in past[:-MAX_PAST_ACCEPTANCES]:
+                del decisions[task_id]
         if decisions == core.fleet.decisions:
             return
         self._is_loaded = False  # after a failure or a cancellation, only the file knows

@@ -202,11 +202,13 @@ class VersionTracker:
         marked = self._add_missing_mark(before, agent)
         after: Decision | None = marked._replace(resolution=self._follow_resolution(agent))
         if after and snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
-            version = snapshot.require_version() if snapshot.tree else ""
+            # Files that cannot be read are not the accepted ones, but they may well be the rejected ones.
+            unread_version = before.version if before.rejected_version else ""
+            version = snapshot.require_version() if snapshot.tree else unread_version
             read = after._replace(version=version, read_at=max(began, present.stamp), read_turn=present)
             after = _apply_version(read, turn)
             # An undo makes a new worktree, a resolution new files, and earlier releases stored no description.
-            if after and version and version in {after.accepted_version, after.rejected_version}:
+            if after and snapshot.tree and version in {after.accepted_version, after.rejected_version}:
                 with suppress(RefusedError):  # the stored one stays
                     after = after._replace(work=await self._describe_again(after, snapshot))
         async with self._store:
@@ -250,7 +252,7 @@ class VersionTracker:
 
 
 def _apply_version(decision: Decision, turn: AgentTurn) -> Decision | None:
-    """Return a decision whose version was just read, or None if a turn has ended it for good."""
+    """Return a decision whose version was just read, or None if a turn has changed the files."""
     version = decision.version
     if not version:
         return decision
@@ -258,7 +260,8 @@ def _apply_version(decision: Decision, turn: AgentTurn) -> Decision | None:
         is_resolved = resolution.turn_started and turn.has_finished
         return decision._replace(accepted_version=version, resolution=None) if is_resolved else decision
     # Without a turn it is kept, because a landing or its undo may change the files and change them back.
-    return decision if decision.covers(turn.mark) or version == decision.accepted_version else None
+    is_decided_version = version in {decision.accepted_version, decision.rejected_version}
+    return decision if decision.covers(turn.mark) or is_decided_version else None
 
 
 add_service("acceptances", lambda core, healthy: core.get(VersionTracker).run(healthy))

@@ -14,7 +14,9 @@ from sot_tui.engine.lifecycle.commands import find_task_agent
 from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges.queue import MergeQueue
+from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.fleet.checks.current import has_local_work
+from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.queries.branch_titles import name_branch
@@ -35,6 +37,12 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
     if not status.is_blocked:
         raise RefusedError(f"Nothing was done, since {status.reason}")
     workers = context.get(MergeQueue).workers
+    if status.step is Step.RESTORE:
+        task = {"task": "restore", "folder": agent.work_folder}
+        message = await workers.run(str, await workers.read_environment(command.caller_pid), task)
+        core.log_event(EventTopic.MERGE, f"{agent.work_folder} was restored", succeeded=True)
+        await context.get(OutcomeTracker).catch_up()
+        return UnblockResult(message)
     task = {"task": "unblock", "folder": agent.work_folder}
     remedy = await workers.run(Remedy, await workers.read_environment(command.caller_pid), task)
     agents = await context.in_thread(_index_by_checkout, core.fleet, agent)

@@ -23,6 +23,7 @@ from sot_tui.pulls.values import CombinedRequest
 from sot_tui.work import removal
 from sot_tui.work.decisions import obstacles
 from sot_tui.work.merges.context import MergeContext, MergeResult
+from sot_tui.work.outcomes import lost_folders
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.remove_worktree import RemovalConsent
 
@@ -61,6 +62,8 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
             )
         case "unblock":
             return obstacles.remove_obstacle(context, task["folder"])
+        case "restore":
+            return lost_folders.restore_folder_of_agent(task["folder"])
         case "follow":
             end = following.follow_request(context, task["common"], decode_stored(CombinedRequest, task["request"]))
             return [end] if end else []

@@ -29,6 +29,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
 from sot_tui.engine.planned.store import TaskStore
@@ -82,6 +83,8 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     }
     shell = shells[command.agent]
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
+    if command.source is not None:
+        await context.get(OutcomeTracker).catch_up()
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
             return TaskPlan(succeeded=True, message="These tasks were already planned")

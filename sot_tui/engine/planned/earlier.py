@@ -1,109 +1,130 @@
-"""Finds out whether a listed task is planned, running, merged or rejected. It runs git, so call it in a thread."""
+"""Finds out whether a list's line is planned, running, merged or rejected. It may run git, so call it in a thread."""
 
 from __future__ import annotations
 
 import difflib
-import math
 import os
 import re
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base.clock import parse_timestamp
-from sot_tui.base.errors import UnreadableError
+from sot_tui.base.errors import SotError
+from sot_tui.base.git.task_records import Outcome
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.planned.lists.reading import EarlierTask, ReadTask
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.fleet.planned.task_list import fingerprint
-from sot_tui.fleet.planned.values import RESEMBLES, PlanWarning
-from sot_tui.work import git
-from sot_tui.work.branches import landed
-from sot_tui.work.merges import records
-from sot_tui.work.timed_process import GitReader
+from sot_tui.fleet.planned.values import HISTORY, RESEMBLES, PlanWarning
+from sot_tui.work.outcomes import judging
+from sot_tui.work.outcomes.judging import Whereabouts
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
-    from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
+    from sot_tui.base.git.task_records import TaskRecord, TaskRecords
+    from sot_tui.fleet.planned.task_file import StoredTask
 
 _MIN_LIKENESS = 0.85
 """How much of two titles must be the same for one to pass for an edit of the other."""
 
 
 class EarlierTasks:
-    """An index of one project's planned, running and finished tasks, by the fingerprints of their list items.
+    """Looks up one project's tasks by the fingerprints of their lines, so that a list does not repeat work.
 
-    It keeps a list that is planned a second time from repeating work.
+    Those that wait or run come from the engine, and all others from the repository's records.
     """
 
-    def __init__(self, home: CommHome, project: str, contents: TaskFileContents, rejected: Container[str]) -> None:
-        """`rejected` has the ids of the tasks that the user has rejected."""
-        self._rejected = rejected
-        self._home = home
-        self._active = contents.tasks
-        tasks = [stored for stored in (*contents.finished, *contents.tasks) if stored.task.project == project]
-        self._by_key = {key: stored for stored in tasks for key in stored.keys or (fingerprint(stored.task.text),)}
-        self._tasks = tasks
-        self._listed: set[str] = set()
+    def __init__(self, project: str, active: Sequence[StoredTask], records: TaskRecords | None) -> None:
+        self._project_name = os.path.basename(project)
+        self._active = [stored for stored in active if stored.task.project == project]
+        self._active_by_key = {
+            key: stored for stored in self._active for key in stored.keys or (fingerprint(stored.task.text),)
+        }
+        self._records = records
+        self._described: dict[str, EarlierTask | None] = {}
+        """By record id. A line has several keys, and git is asked about its task only once."""
+        self._listed: set[str | None] = set()
         """The ids of the tasks whose lines `find` has met unchanged."""
+
+    def _list_records(self, key: str) -> Sequence[TaskRecord]:
+        return self._records.list_with_key(key) if self._records else ()
 
     def find(self, key: str) -> EarlierTask | None:
         """Return what became of the task with this fingerprint, or None if it may be planned.
 
         Work that was discarded but not rejected also gives None, so that it can be tried again.
         """
-        stored = self._by_key.get(key)
-        if stored is None:
-            return None
-        self._listed.add(stored.task.id)
-        return self.describe(stored)
+        records = self._list_records(key)
+        self._listed.update(record.task_id for record in records)
+        stored = self._active_by_key.get(key)
+        if stored:
+            self._listed.add(stored.task.id)
+            return _describe_active_task(stored)
+        return next(filter(None, map(self._describe_record, reversed(records))), None)
 
-    def warn_of_resemblance(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
-        """Warn of each line that may be an earlier task's, edited. Call it once `find` has seen the whole list."""
-        gone = {stored.task.title.casefold(): stored for stored in self._tasks if stored.task.id not in self._listed}
+    def list_warnings(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
+        """Warn of each line that may have been done before. Call it once `find` has seen the whole list."""
+        if self._records and self._records.damage:
+            problem = "It is not known whether some of these tasks have landed before"
+            yield PlanWarning(
+                HISTORY, problem, sanitize_line(self._records.damage[0].upper() + self._records.damage[1:])
+            )
+        unknown_lines = []
         for new in new_tasks:
-            if any(key in self._by_key for key in new.keys):
-                continue  # the user has put it back, or its work was discarded
-            title = _find_similar_title(new.title.casefold(), gone)
-            earlier = self.describe(gone[title]) if title else None
-            if title and earlier:
-                old_title = quote_title(gone[title].task.title)
-                problem = f"{quote_title(new.title)} resembles {old_title}, already {earlier.state}"
+            records = [record for key in new.keys for record in self._list_records(key)]
+            if records and records[-1].outcome is Outcome.UNKNOWN:
+                problem = f"{quote_title(new.title)} has run before, and it is not known whether it landed"
+                yield PlanWarning(RESEMBLES, sanitize_line(problem), line=new.line)
+            elif not records and self._active_by_key.keys().isdisjoint(new.keys):
+                unknown_lines.append(new)  # any other was put back by the user, or its work was discarded
+        if unknown_lines:
+            yield from self._warn_of_resemblance(unknown_lines)
+
+    def _warn_of_resemblance(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
+        """Warn of each line that may be an earlier task's, edited."""
+        records = {
+            record.title.casefold(): record
+            for record in self._records or ()
+            if record.keys and record.task_id not in self._listed
+        }
+        active = {stored.task.title.casefold(): stored for stored in self._active if stored.task.id not in self._listed}
+        titles = [*records, *active]
+        for new in new_tasks:
+            title = _find_similar_title(new.title.casefold(), titles)
+            if title is None:
+                continue
+            old_title = active[title].task.title if title in active else records[title].title
+            earlier = _describe_active_task(active[title]) if title in active else self._describe_record(records[title])
+            if earlier:
+                problem = f"{quote_title(new.title)} resembles {quote_title(old_title)}, already {earlier.state}"
                 yield PlanWarning(RESEMBLES, sanitize_line(problem), line=new.line)
 
-    def describe(self, stored: StoredTask) -> EarlierTask | None:
-        """Return what became of a task, or None if its work was discarded. Raises SotError."""
-        task = stored.task
-        if stored in self._active:
-            return EarlierTask("running" if stored.stage == RUNNING else "planned", task.listed_as, task.folder)
-        if self._is_merged(stored):
-            return EarlierTask("merged", task.listed_as)
-        has_folder = self._find_reuse_of_folder(stored) == math.inf and os.path.isdir(task.folder)
-        if task.id in self._rejected:  # its folder holds its followers, whether or not that is still there
-            return EarlierTask("rejected", task.listed_as, task.folder)
-        return EarlierTask("started", task.listed_as, task.folder) if has_folder else None
+    def _describe_record(self, record: TaskRecord) -> EarlierTask | None:
+        if record.id not in self._described and self._records:
+            self._described[record.id] = self._judge(self._records, record)
+        return self._described[record.id]
 
-    def _find_reuse_of_folder(self, stored: StoredTask) -> float:
-        """Return when a later task was given this one's folder, or infinity."""
-        users = [other for other in self._tasks if other.task.folder == stored.task.folder]
-        later = users[users.index(stored) + 1 :]
-        return later[0].task.planned_at if later else math.inf
+    def _judge(self, records: TaskRecords, record: TaskRecord) -> EarlierTask | None:
+        if record.outcome is Outcome.OPEN:
+            with suppress(SotError, OSError):  # without evidence of a merge, it is still open
+                record = judging.judge_task(records, record)
+        name = sanitize_line(f"{self._project_name}/{record.name}")
+        if record.outcome in {Outcome.LANDED, Outcome.NO_CHANGE}:
+            return EarlierTask("merged", name)
+        if record.outcome not in {Outcome.OPEN, Outcome.REJECTED}:
+            return None
+        whereabouts = judging.locate_worktree(records, record)
+        is_original = whereabouts is Whereabouts.IN_ORIGINAL  # no task of a copy may wait for the original's
+        if record.outcome is Outcome.REJECTED:  # its folder holds its followers, whether or not that is still there
+            return EarlierTask("rejected", name, "" if is_original else records.get_folder(record))
+        if is_original or (whereabouts is Whereabouts.GONE and not record.has_kept_work):
+            return None
+        return EarlierTask("started", name, records.get_folder(record))
 
-    def _is_merged(self, stored: StoredTask) -> bool:
-        task = stored.task
-        common = git.find_common_git_folder(stored.task.project)
-        for merge in records.read_merge_records(self._home, common):
-            if os.path.realpath(merge.folder) != task.folder:
-                continue
-            is_its_own = int(task.planned_at) <= (parse_timestamp(merge.at) or 0) < self._find_reuse_of_folder(stored)
-            if is_its_own and records.is_merge_in_target_branch(common, merge):
-                return True
-        with suppress(UnreadableError):  # git has pruned the commit, or the base is gone
-            if stored.commit:  # it may have been merged in a shell, or on the server
-                return landed.compare_commit_with_target_branch(GitReader(common), task.base, stored.commit).is_merged
-        return False
+
+def _describe_active_task(stored: StoredTask) -> EarlierTask:
+    return EarlierTask("running" if stored.stage == RUNNING else "planned", stored.task.listed_as, stored.task.folder)
 
 
 def _find_similar_title(title: str, others: Iterable[str]) -> str | None:

@@ -15,7 +15,7 @@ from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.planned.places import Places
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_local_work
-from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, KINDS, MERGED, NEXT_TURN, RESET, ConditionVerdict
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.conditions import StartCondition
     from sot_tui.fleet.usage import UsagePlan
+    from sot_tui.fleet.values import Fleet
     from sot_tui.work.awaited import AwaitedWork, AwaitedWorkReader
 
 POLL_SECS = 2.0
@@ -51,6 +52,11 @@ class _Predecessor:
     """The agent's state and checked commit at the last read. When they change, `work` is out of date."""
     read_at: float = 0.0
     reading: asyncio.Task[None] | None = None
+
+
+def _has_lost_folder(fleet: Fleet, agent: AgentView, now: float) -> bool:
+    """Return whether a task's own line asks the user to bring its folder back, after which its followers go on."""
+    return decide_agent_phase(fleet, agent, now).cause is Cause.NO_FOLDER
 
 
 class ConditionJudge:
@@ -188,7 +194,7 @@ class ConditionJudge:
         is_working = agent is not None and decide_agent_phase(fleet, agent, now).phase is Phase.WORKING
         if work and work.is_merged and not is_working:
             return ConditionVerdict(is_met=True, repository=work.repository, base=work.base)
-        if work and work.is_gone:
+        if work and work.is_gone and not (agent and _has_lost_folder(fleet, agent, now)):
             return ConditionVerdict(obstacle=f"{name} was removed, and no merge of it was found", needs_user=True)
         if agent:
             return judge_follower(fleet, condition, agent, now)

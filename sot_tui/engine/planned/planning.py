@@ -19,11 +19,13 @@ from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading, ReadT
 from sot_tui.engine.prompts.attaching import open_attachment_store
 from sot_tui.engine.terminals import start_checks
 from sot_tui.fleet.agent_keys import make_planned_task_id
+from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
-from sot_tui.fleet.planned.values import COMMAND, PlannedTask, PlanWarning, check_limits
+from sot_tui.fleet.planned.values import COMMAND, HISTORY, PlannedTask, PlanWarning, check_limits
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import start_point
+from sot_tui.work.outcomes import judging
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -64,9 +66,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     report = None
     if request.source is not None:
         source = _load_list(request.source, request.root, top, environ)
-        project = os.path.realpath(git.find_repository(top).project_path) if os.path.lexists(f"{top}/.git") else top
-        rejected = {task_id for task_id, decision in core.fleet.decisions.items() if decision.rejected_version}
-        earlier = EarlierTasks(core.home, project, known, rejected)
+        earlier = _find_earlier_tasks(top, known)
         try:
             reading = ListReading(source, earlier.find)
         except UsageError as error:
@@ -78,7 +78,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         if not reading.tasks:
             return DraftPlan(reading=report)
         listed = reading.tasks
-        warnings = [*earlier.warn_of_resemblance(listed), *reading.warnings]
+        warnings = [*earlier.list_warnings(listed), *reading.warnings]
         request = replace(request, source=source)
     check_limits([task.text for task in listed])
     slashed = [task for task in listed if begins_with_command(task.text)]
@@ -87,11 +87,20 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         warnings.append(PlanWarning(COMMAND, f"{names} will be sent as text, not as a command", line=slashed[0].line))
         listed = [task._replace(text=quote_command(task.text)) for task in listed]
     tasks = _build_tasks(core.home, request, top, listed, [stored.task for stored in known.tasks])
+    if move := describe_move(core.environ, top):
+        warnings.insert(0, PlanWarning(HISTORY, move.sentence, move.advice))
     lacking = LackingFiles(top, request.source.path if request.source else "", tasks)
     warnings += lacking.list_warnings(are_attached=request.attach_files)
     if request.attach_files:
         tasks = [lacking.attach(task, open_attachment_store(core)) for task in tasks]
     return DraftPlan(tasks, [task.keys for task in listed], tuple(warnings), report)
+
+
+def _find_earlier_tasks(top: str, known: TaskFileContents) -> EarlierTasks:
+    if not os.path.lexists(f"{top}/.git"):
+        return EarlierTasks(top, known.tasks, None)
+    project = os.path.realpath(git.find_repository(top).project_path)
+    return EarlierTasks(project, known.tasks, judging.read_current_records(git.find_common_git_folder(top)))
 
 
 def _load_list(source: TaskList, root: str, top: str, environ: Mapping[str, str]) -> TaskList:

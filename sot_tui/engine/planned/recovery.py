@@ -71,7 +71,8 @@ class TaskRecovery:
         agent = get_roster(self._core.fleet).find_in_terminal(stored.row)
         earlier_step, since = self._pending.pop(task_id, (Step.NONE, mono))
         if not (agent and agent.row):
-            await self._store.save(removed=[task_id])
+            if stored.row not in self._core.fleet.hidden_rows:
+                await self._store.save(removed=[task_id])
             return
         if agent.session and agent.session.transcript and agent.session.title:
             self._runs_with_conversation[task_id] = agent.row.run_stamp

@@ -70,7 +70,7 @@ class FinishedAgentStopper:
             while True:
                 changed.clear()
                 async with self._store:
-                    await self._store.forget_terminals_except(self._core.fleet.rows)
+                    await self._store.forget_terminals_except({*self._core.fleet.rows, *self._core.fleet.hidden_rows})
                     rows = [stored.row for stored in self._store.contents.finished if stored.row]
                 mono = self._clock.monotonic()
                 self._due = {

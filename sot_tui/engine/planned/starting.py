@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -13,6 +14,7 @@ from sot_tui.engine.client import CreateRow, EventTopic
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import LogOnlyEvent
 from sot_tui.engine.limits.auto_continue import AutoContinuer
+from sot_tui.engine.outcomes.keeper import label_planned_task
 from sot_tui.engine.planned.missing_programs import MissingProgram, MissingPrograms
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.store import TaskStore
@@ -29,8 +31,11 @@ from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.hooks import task_briefing
 from sot_tui.work import git, side_folders, worktrees
+from sot_tui.work.branches import refs
 from sot_tui.work.checks.inputs import read_approved_check
 from sot_tui.work.checks.stray_files import remember_main_checkout
+from sot_tui.work.outcomes import recording
+from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -147,6 +152,7 @@ class TaskStart:
             root, warnings = await core.pool.run(partial(self._find_or_create_worktree, request))
             request = replace(request, root=root)
             await core.pool.run(remember_main_checkout, task.folder)
+            await self._record_start()
             for warning in warnings:
                 self._log(warning, succeeded=False)
             await self._arrange_check()
@@ -159,6 +165,11 @@ class TaskStart:
         if not result.succeeded:
             raise RefusedError(result.message)
         return result.row
+
+    async def _record_start(self) -> None:
+        if not self._stored.trial:
+            with suppress(SotError, OSError):  # its first turn's end records it too, and reports a failure
+                await self._core.pool.run(recording.record_start, self._task.folder, label_planned_task(self._stored))
 
     async def _arrange_check(self) -> None:
         core = self._core
@@ -182,7 +193,8 @@ class TaskStart:
         is_same_repository = verdict.repository and os.path.samefile(
             verdict.repository, git.find_common_git_folder(task.root)
         )
-        request = replace(request, worktree=task.short_name, base=verdict.base if is_same_repository else task.base)
+        base = refs.find_present_name(GitReader(task.root), verdict.base if is_same_repository else task.base)
+        request = replace(request, worktree=task.short_name, base=base)
         stack_on = verdict.stack_on if is_same_repository else ""
         side_folders.delete_orphans(side_folders.CACHES)  # one of this name may have been deleted by hand
         created = new_row.create_worktree(self._core.home, self._core.environ, request, stack_on)

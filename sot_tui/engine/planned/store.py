@@ -78,7 +78,9 @@ class TaskStore:
         tasks = {**self.tasks, **{stored.task.id: stored for stored in changed}}
         ran = [stored for stored in map(tasks.pop, removed) if stored.stage == RUNNING and stored.task.has_worktree]
         summaries = (self._summarize(stored) for stored in ran if not stored.trial)
-        finished = (*self.contents.finished, *summaries)[-_REMEMBERED_TASKS:]
+        finished = (*self.contents.finished, *summaries)
+        still_listed = (stored for stored in finished[:-_REMEMBERED_TASKS] if stored.row)
+        finished = (*still_listed, *finished[-_REMEMBERED_TASKS:])
         plans = (*self.contents.plans, plan)[-_REMEMBERED_PLANS:] if plan else self.contents.plans
         ordered = tuple(sorted(tasks.values(), key=lambda stored: stored.task.position))
         await self._write(TaskFileContents(ordered, plans, finished))

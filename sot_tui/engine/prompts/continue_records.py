@@ -75,7 +75,8 @@ class ContinueRecords:
             if row_id := parse_terminal_id(key):
                 row = rows.find_terminal(row_id)
                 # A terminal that is newer than the record is another one with the same id.
-                is_gone = row.created > record.written_at if row else rows.has_finished_startup_checks
+                is_removed = rows.has_finished_startup_checks and row_id not in rows.hidden_ids
+                is_gone = row.created > record.written_at if row else is_removed
             else:
                 is_gone = self._clock.now() > record.written_at + _KEPT_SECS
             if is_gone:

@@ -431,7 +431,7 @@ class PromptDispatcher:
         """Return whether an unlisted agent counts as gone: its terminal was removed, or it has stayed away too long."""
         row_id = parse_terminal_id(key)
         if row_id and self._rows.find_terminal(row_id) is None:
-            return True
+            return row_id not in self._rows.hidden_ids
         return self._clock.monotonic() > last_seen + GONE_SECS
 
     async def _read_agent_instance_id(self, agent: AgentView) -> str:

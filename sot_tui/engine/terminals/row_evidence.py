@@ -142,7 +142,7 @@ class TerminalStateTracker:
         for row_id in self._runs.keys() - {row.id for row in rows if not row.ended}:
             del self._runs[row_id]
         if self._rows.has_finished_startup_checks:
-            self.turns.forget_all_terminals_except({row.id for row in rows})
+            self.turns.forget_all_terminals_except({row.id for row in rows} | self._rows.hidden_ids)
         return tuple(
             self._build_terminal_state(row)._replace(
                 interrupted_at=self.turns.get_interrupted_turn_start(row) or None,

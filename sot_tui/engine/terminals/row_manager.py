@@ -74,6 +74,8 @@ class RowManager:
         self.screens = RowScreens(self._table.find, home.clock)
         self._create_lock = asyncio.Lock()
         self._loaded = False
+        self.hidden_ids: set[str] = set()
+        """As in `Fleet.hidden_rows`."""
         self.definitions = custom_agents.LoadedAgentDefinitions().tables
         self.on_seen: Callable[[str], None] = lambda _: None
         self.has_finished_startup_checks = False
@@ -89,6 +91,7 @@ class RowManager:
         rows, errors = await self._blocking(self._store.load)
         for error in errors:
             self._log(error, False)
+        self.hidden_ids = await self._blocking(self._store.list_all_ids) - {row.id for row in rows}
         registered = await self._blocking(
             lambda: row_handles.read_registered_terminal_ids(self._home, self.engine_info.host, rows)
         )

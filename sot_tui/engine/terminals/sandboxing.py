@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.sandboxes.interface import SandboxPlace
 from sot_tui.base import paths
+from sot_tui.base.git.known_repositories import read_known_repositories
 from sot_tui.work import git, side_folders, worktrees
 
 if TYPE_CHECKING:
@@ -19,10 +20,16 @@ _OPTIONAL_FOLDERS = ("reftable", "rr-cache", "lfs")
 def find_repository_of_own_worktree(root: str) -> str:
     """Return the main checkout if `root`, a real path, is a worktree that we made; else ""."""
     repository = paths.split_worktree_path(root)[1]
+    if not repository:
+        return ""
+    # The project may have been renamed or moved since.
+    name = worktrees.worktree_name_from_path(root, repository)
+    known = (common.removesuffix("/.git") for common in read_known_repositories(os.environ))
+    candidates = (repository, *(path for path in known if worktrees.is_from_former_location(path, root, name)))
     # Any folder can have such a name, so the repository itself must list it.
-    if repository and root in map(os.path.realpath, worktrees.list_created_worktrees(repository)):
-        return repository
-    return ""
+    return next(
+        (path for path in candidates if root in map(os.path.realpath, worktrees.list_created_worktrees(path))), ""
+    )
 
 
 def find_sandbox_place(row: Row) -> SandboxPlace:

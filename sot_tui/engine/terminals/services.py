@@ -124,6 +124,8 @@ class TerminalServices:
         try:
             await evidence.turns.load()
             await rows.load_saved_terminals()
+            if rows.hidden_ids:
+                self._core.update_fleet(hidden_rows=tuple(sorted(rows.hidden_ids)))
             self.rows = rows
             self._core.turns.take_over_terminals([row.id for row in rows.list_rows()])
             self.loaded.set()

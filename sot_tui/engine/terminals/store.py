@@ -8,6 +8,7 @@ only once, at startup.
 from __future__ import annotations
 
 import json
+import os
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +16,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base import config, json_file, paths, text_encoding
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import Row
+from sot_tui.fleet.stored_terminals import read_stored_terminal_ids
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -33,6 +35,7 @@ class TerminalRecordStore:
     def __init__(self, home: CommHome, environ: Mapping[str, str], host: str) -> None:
         self._home = home
         self._folder = paths.row_config_folder(environ, host)
+        self._environ = environ
         self._other_tables: dict[str, str] = {}
         """The TOML tables written by other programs, by slug."""
 
@@ -64,6 +67,11 @@ class TerminalRecordStore:
             self._other_tables[slug] = extract_third_party_toml_tables(text)
             rows.append(row)
         return rows, errors
+
+    def list_all_ids(self) -> set[str]:
+        """Return the ids of the terminals that have run here and were not removed, even if they cannot be loaded."""
+        ids = read_stored_terminal_ids(self._home.disk, self._environ).ids
+        return {row_id for row_id in ids if os.path.isdir(paths.row_folder(self._environ, row_id))}
 
     def save(self, row: Row) -> None:
         """Write an agent terminal's file durably. Raises OSError, in which case the old file is unchanged."""

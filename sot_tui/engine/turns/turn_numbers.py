@@ -12,6 +12,7 @@ from sot_tui.engine.fleet_events import ServiceFailed
 from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_poll
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.turn_file import NumberedTurns, read_turns, write_turns
@@ -46,6 +47,8 @@ def number_turns(fleet: Fleet, now: float) -> NumberedTurns:
             turn = turn._replace(mark=turn.mark._replace(number=last_number))
             numbered.append(turn.mark)
         turns[key] = turn
+    hidden = (make_terminal_agent_id(row) for row in fleet.hidden_rows)
+    turns |= {key: fleet.turns[key] for key in hidden if key in fleet.turns}
     return NumberedTurns({key: turn for key, turn in turns.items() if turn != NO_TURN}, last_number)
 
 

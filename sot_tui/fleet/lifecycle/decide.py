@@ -79,6 +79,8 @@ class TaskFacts(NamedTuple):
     """A merge or a pull request is under way, has come back to the user, or is done."""
     obstacle: Finding | None = None
     """What is known to keep the work from landing."""
+    without_folder: Finding | None = None
+    """Set if its folder is gone. The cause tells whether its work was merged, can be brought back, or is no more."""
 
 
 _STEPS = {
@@ -92,6 +94,7 @@ _STEPS = {
     Cause.CONFLICT: Step.SEND_BACK,
     Cause.NO_BRANCH: Step.SEND_BACK,
     Cause.FOLLOWS_REJECTED: Step.MOVE,
+    Cause.NO_FOLDER: Step.RESTORE,
     Cause.RETURNED: Step.REVIEW,
     Cause.BASE_FAILS: Step.REVIEW,
     Cause.LOST_TESTS: Step.REVIEW,
@@ -110,10 +113,22 @@ def decide_phase(facts: TaskFacts) -> TaskStatus:
         return _enter(Phase.LANDING, facts.landing)
     if facts.activity:
         return _enter(Phase.WORKING, facts.activity)
+    gone = facts.without_folder
+    if gone and gone.cause is Cause.MERGED:
+        return _enter(Phase.LANDED, gone)
     if _is_rejected(facts):
         return TaskStatus(Phase.REJECTED, Cause.REJECTED, since=facts.decided_at)
-    status = _decide_unfinished(facts) or _decide_finished(facts)
+    is_asking = facts.stop is not None and facts.stop.cause is Cause.DIALOG
+    if gone and not is_asking:
+        return _need_user(gone) if gone.cause is Cause.NO_FOLDER else _enter(Phase.LANDED, gone)
+    status = _decide_unfinished(facts) or _decide_unread_rejection(facts) or _decide_finished(facts)
     return status._replace(is_users_doing=True) if _is_users_doing(facts, status.cause) else status
+
+
+def _decide_unread_rejection(facts: TaskFacts) -> TaskStatus | None:
+    """Keep a rejected task from looking ready after a turn, until it is known whether that has changed its files."""
+    is_unread = bool(facts.rejected) and not facts.version and facts.has_turn_since_decision
+    return TaskStatus(Phase.CHECKING, Cause.CHECK, since=facts.turn_at) if is_unread else None
 
 
 def _is_users_doing(facts: TaskFacts, cause: Cause) -> bool:
@@ -301,8 +316,8 @@ def _is_settled(facts: TaskFacts, problem: Cause) -> bool:
 
 
 def _is_rejected(facts: TaskFacts) -> bool:
-    """A rejection ends when the agent has had another turn, or the files have changed."""
-    return bool(facts.rejected) and facts.rejected == facts.version and not facts.has_turn_since_decision
+    """A rejection lasts until the files have changed. Talking to the agent does not end it."""
+    return bool(facts.rejected) and facts.rejected == facts.version
 
 
 def _need_user(finding: Finding) -> TaskStatus:

@@ -75,6 +75,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         has_merge_since_decision=merge is not None and not decision.knows_of(merge.since),
         landing=_find_landing(fleet, agent, check, mark),
         obstacle=_find_obstacle(fleet, agent, check, mark.stamp),
+        without_folder=_find_loss_of_folder(fleet, agent),
     )
 
 
@@ -234,6 +235,15 @@ def _find_obstacle(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn
     if conflicts:
         return Finding(Cause.CONFLICT, ", ".join(conflicts), turn_at)
     return Finding(Cause.NO_BRANCH, since=turn_at) if is_detached else None
+
+
+def _find_loss_of_folder(fleet: Fleet, agent: AgentView) -> Finding | None:
+    missing = fleet.missing_folders.get(agent.work_folder) if fleet.missing_folders and agent.is_local else None
+    if missing is None:
+        return None
+    if missing.can_be_restored:
+        return Finding(Cause.NO_FOLDER, since=missing.since)
+    return Finding(Cause.MERGED if missing.has_landed else Cause.NO_WORK, since=missing.since)
 
 
 def is_landing_from_shell(fleet: Fleet, agent: AgentView) -> bool:

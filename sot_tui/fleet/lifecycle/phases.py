@@ -76,6 +76,7 @@ class Cause(Enum):
     UNFINISHED_MERGE = "cannot be merged yet"
     CONFLICT = "conflicts with its base"
     NO_BRANCH = "is on no branch"
+    NO_FOLDER = "has lost its folder"
 
     # to review
     PASSED = "passed its check"
@@ -112,6 +113,7 @@ class Step(Enum):
     CONTINUE = auto()
     SEND_BACK = auto()
     MOVE = auto()
+    RESTORE = auto()
     REVIEW = auto()
     LAND = auto()
 
@@ -122,6 +124,7 @@ _ADVICE = {
     Step.CONTINUE: "prompt it to go on, or reject it",
     Step.SEND_BACK: "send it back to its agent, or reject it",
     Step.MOVE: "move it off that work, or reject it",
+    Step.RESTORE: "bring its folder back, or discard it",
     Step.REVIEW: "read it, then accept or reject it",
     Step.LAND: "merge it",
 }
@@ -129,9 +132,17 @@ RESULT_PROBLEMS = frozenset(
     {Cause.QUESTION, Cause.CHECK_FAILED, Cause.BASE_FAILS, Cause.LOST_TESTS, Cause.HANGING_COMMAND}
 )
 """The causes that are found in what a finished turn has left: its answer, its processes and its check."""
-_OBSTACLES = frozenset({Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.CONFLICT, Cause.NO_BRANCH})
+_OBSTACLES = frozenset(
+    {Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.CONFLICT, Cause.NO_BRANCH, Cause.NO_FOLDER}
+)
 _CAME_BACK = frozenset({Cause.DID_NOT_LAND, Cause.FEEDBACK, Cause.RETURNED})
-_UNSOUND = RESULT_PROBLEMS | {Cause.REJECTED, Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.RETURNED}
+_UNSOUND = RESULT_PROBLEMS | {
+    Cause.REJECTED,
+    Cause.FOLLOWS_REJECTED,
+    Cause.UNFINISHED_MERGE,
+    Cause.RETURNED,
+    Cause.NO_FOLDER,
+}
 
 
 class TaskStatus(NamedTuple):

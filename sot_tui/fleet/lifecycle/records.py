@@ -30,3 +30,12 @@ class StartedTask(NamedTuple):
     planned_at: float | None = None
     ended_exchanges: tuple[str, ...] = ()
     """The addresses to which the agent may not write until its next prompt."""
+
+
+class MissingFolder(NamedTuple):
+    """What the repository's record says of a listed task whose worktree is gone."""
+
+    has_landed: bool = False
+    can_be_restored: bool = False
+    since: float | None = None
+    """When its work or its outcome last changed."""

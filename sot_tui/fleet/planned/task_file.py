@@ -114,7 +114,7 @@ class TaskFileContents(NamedTuple):
     plans: tuple[str, ...] = ()
     """The ids of the latest plans, so that a repeated command is recognised."""
     finished: tuple[StoredTask, ...] = ()
-    """The latest tasks that ran, without their prompts, so that a list does not plan them again."""
+    """The tasks that ran and are still listed, and the latest others, from which an older release plans a list."""
 
     @property
     def planned(self) -> dict[str, PlannedTask]:

@@ -59,6 +59,7 @@ _SIGN_OF_CAUSE = {
     Cause.FOLLOWS_REJECTED: _CANNOT_LAND,
     Cause.UNFINISHED_MERGE: _CANNOT_LAND,
     Cause.NO_BRANCH: _CANNOT_LAND,
+    Cause.NO_FOLDER: Sign(State.ERROR, "no folder"),
     Cause.MERGED: Sign(State.DONE, "merged"),
     Cause.REJECTED: Sign(State.IDLE, "rejected"),
 }

@@ -10,6 +10,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base import paths
+from sot_tui.base.git.status import GitStatus
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import (
@@ -30,7 +31,6 @@ from sot_tui.screens.reviews import status_text
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
@@ -56,6 +56,9 @@ class _AgentToEnd(NamedTuple):
     def own_worktree(self) -> GitStatus | None:
         """The status of the agent's worktree, if sot-tui made it. Claude Code's own worktrees are never removed."""
         git = status_text.find_git_status(self.machine.fleet, self.entry)
+        missing = self.machine.fleet.missing_folders.get(self.entry.agent.work_folder)
+        if missing and missing.can_be_restored:
+            git = GitStatus(top=self.entry.agent.work_folder)
         if git is None or (self.terminal is not None and self.terminal.beside):  # a side shell owns no worktree
             return None
         is_ours = "-wt-" in os.path.basename(paths.split_worktree_path(git.top)[0])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.queries.branch_titles import name_branch
@@ -14,6 +14,18 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 
+class _WayOn(NamedTuple):
+    label: str
+    description: str
+
+
+_SEND_BACK = _WayOn("send back", "send it back to its agent")
+_WAYS_ON = {
+    Step.MOVE: _WayOn("move it", "move its own change off that work, and check it"),
+    Step.RESTORE: _WayOn("restore", "bring its folder back"),
+}
+
+
 def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
     """Say why a task cannot land, or has come back from its pull request. Return "" for any other."""
     task = line.task_status
@@ -23,6 +35,8 @@ def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
         return task.detail
     if task.cause is Cause.FOLLOWS_REJECTED:
         return f"It builds on {name_branch(fleet, line.agent, task.detail)}, which you rejected"
+    if task.cause is Cause.NO_FOLDER:
+        return "Its folder is gone, and git has kept the work of its last turn"
     return f"I{task.reason[1:]}" if task.is_blocked else ""
 
 
@@ -31,13 +45,15 @@ def describe_way_on(line: AgentListEntry) -> str:
     onward, accept, reject = (key_label_for(name, KeyContext.CHANGES) for name in ("feedback", "accept_task", "end"))
     if not line.is_blocked:
         return f"In the review, {accept} accepts it to be landed again, and {reject} rejects it"
-    if line.task_status and line.task_status.step is Step.MOVE:
-        return f"Press {onward} to move its own change off that work, and check it"
-    return f"Press {onward} to send it back to its agent"
+    return f"Press {onward} to {_get_way_on(line).description}"
 
 
 def label_key(line: AgentListEntry) -> str:
-    return "move it" if line.task_status and line.task_status.step is Step.MOVE else "send back"
+    return _get_way_on(line).label
+
+
+def _get_way_on(line: AgentListEntry) -> _WayOn:
+    return _WAYS_ON.get(line.task_status.step, _SEND_BACK) if line.task_status else _SEND_BACK
 
 
 def describe_rejected_work_in_request(fleet: Fleet, line: AgentListEntry, now: float) -> str:

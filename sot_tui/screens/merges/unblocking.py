@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 async def unblock(machine: MachineState, line: AgentListEntry) -> tuple[Step, CommandOutcome]:
-    """Move a task off rejected work or send it back. Return which of the two was tried, and the outcome."""
+    """Have the engine remove a task's obstacle (`MOVE`), or send the task back. Return which, and the outcome."""
     result = await machine.client.run_command(UnblockTask(line.agent.id))
     if result.error:
         return Step.NONE, CommandOutcome.failure(result.error)

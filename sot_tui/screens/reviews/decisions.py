@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 _ON_PLANNED = {"accept_task": "run_again", "reply": "open", "end": "end"}
 """The list's action that each decision stands for, on a task that could not start."""
 _PLANNED_LABELS = {"accept_task": "start now", "reply": "edit", "end": "remove"}
-_FEEDBACK_STEPS = frozenset({Step.SEND_BACK, Step.MOVE})
+_FEEDBACK_STEPS = frozenset({Step.SEND_BACK, Step.MOVE, Step.RESTORE})
 _DECISIONS = frozenset({"accept_task", "reply", "feedback", "end"})
 
 

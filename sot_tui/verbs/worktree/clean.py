@@ -19,6 +19,7 @@ from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.worktree import status
 from sot_tui.work import discard_worktree, git, project, removal, remove_worktree, worktree_journal, worktrees
+from sot_tui.work.outcomes import lost_folders
 from sot_tui.work.pulls import tracking
 from sot_tui.work.working_copy import approval
 
@@ -33,13 +34,17 @@ Examples:
   sot-tui worktree-clean --dry-run    show what would be removed, and why the rest is kept
   sot-tui worktree-clean rotation     remove only this one
   sot-tui worktree-clean --discard x  remove the worktree x, whose work you do not want
+  sot-tui worktree-clean --caches     free the disk space of check folders, caches and old recordings
 
 Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
        sot-tui worktree-clean --discard [--dry-run] [--ignored] SHORTNAME...
+       sot-tui worktree-clean --caches [--dry-run]
 
   --dry-run    remove nothing
   --ignored    also remove worktrees that contain ignored files, such as build output or .env
   --discard    also remove uncommitted and unmerged work, and print the command that brings it back
+  --caches     remove no worktree; after asking, delete what is idle of the check folders and tools' caches
+               of all projects, and the recordings of removed agents. Agents cannot use it
 
 Run it inside the project. Only worktrees created by the dashboard or by worktree-new are removed, along with their
 branches, and only if their work is merged. --discard takes any worktree by its folder's name. Agents cannot use it.
@@ -63,6 +68,8 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"{_PREFIX} {invalid} is neither an option nor a short name")
     if discard and not wanted:
         return report_usage_error(USAGE, f"{_PREFIX} name the worktrees to discard")
+    if args.has_option("--caches"):
+        return _free_disk_space(args)
     home = get_current_comm_home()
     reason = user_check.explain_why_caller_is_not_user(home, os.environ, os.getpid()) if discard else ""
     if reason:
@@ -90,11 +97,55 @@ def main(argv: list[str]) -> int:
     states = status.exclude_from_live_agents(states, status.find_addresses_of_ended_agents(home))
     code = ExitCode.FAILED if wanted and not all(unfinished.values()) else ExitCode.OK
     known_names = {name for state in states for name in _list_names(repo, state)}
-    for missing in sorted(set(wanted) - known_names - set(unfinished)):
-        print_stderr(f"{_PREFIX} there is no worktree {missing}; `sot-tui worktree-status` lists them")
-        code = ExitCode.FAILED
+    for name in sorted(set(wanted) - known_names - set(unfinished)):
+        code = max(code, _clean_unlisted_worktree(repo, name, args))
     kept_any = _remove_or_keep_worktrees(repo, states, args, cwd)
     return ExitCode.FAILED if wanted and kept_any else code
+
+
+def _free_disk_space(args: options.ParsedArgs) -> int:
+    from sot_tui.verbs.worktree.freeing import free_disk_space  # noqa: PLC0415  (only needed for --caches)
+
+    if args.positionals or args.has_option("--discard", "--ignored"):
+        return report_usage_error(USAGE, f"{_PREFIX} --caches takes no name, and no other option than --dry-run")
+    is_dry_run = args.has_option("--dry-run")
+    reason = (
+        ""
+        if is_dry_run
+        else user_check.explain_why_caller_is_not_user(get_current_comm_home(), os.environ, os.getpid())
+    )
+    if reason:
+        return report_failure(f"{_PREFIX} only you can free disk space, and not this process: {reason}")
+    try:
+        return free_disk_space(is_dry_run=is_dry_run)
+    except RefusedError as error:
+        return report_failure(f"{_PREFIX} {error.message}")
+
+
+def _clean_unlisted_worktree(repo: git.Repository, name: str, args: options.ParsedArgs) -> ExitCode:
+    """Deal with a name for which git lists no worktree. It may be a task's whose folder was deleted and pruned."""
+    try:
+        record = lost_folders.find_lost_task(git.find_common_git_folder(repo.main.path), name)
+        if record is None:
+            raise RefusedError(f"there is no worktree {name}; `sot-tui worktree-status` lists them")
+        if not args.has_option("--discard"):
+            print_result(f"kept {name}: {_describe_lost_work(name)}")
+            return ExitCode.FAILED
+        if args.has_option("--dry-run"):
+            print_result(f"would discard the work of {name}")
+            return ExitCode.OK
+        restore = removal.discard_lost_task(get_current_comm_home(), repo, record).restore_command
+    except (SotError, OSError) as error:
+        print_stderr(f"{_PREFIX} {describe_error(error)}")
+        return ExitCode.FAILED
+    print_result(f"discarded the work of {name}")
+    if restore:
+        print_result(f"  to get its work back: {restore}")
+    return ExitCode.OK
+
+
+def _describe_lost_work(name: str) -> str:
+    return f"its folder is gone, but git has kept its work; to get it back: {lost_folders.format_restore_command(name)}"
 
 
 def _list_names(repo: git.Repository, state: WorktreeState) -> set[str]:
@@ -117,6 +168,9 @@ def _remove_or_keep_worktrees(
         others = None if discard else remaining.values()
         terms = removal.RemovalTerms(discard, deletes_ignored=ignored, is_named=bool(wanted), cwd=cwd, others=others)
         reason = _remove_worktree_and_branch(repo, state, terms, dry=dry)
+        if reason and state.tree.missing and not discard and (lost := lost_folders.find_lost_task_in(state.tree.path)):
+            _, record = lost
+            reason = _describe_lost_work(record.name) if record.has_kept_work else reason
         if reason:
             print_result(f"kept {state.tree.path}: {reason}")
             kept_any = True

@@ -22,6 +22,7 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.planned.public_text import read_public_texts
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
@@ -46,6 +47,7 @@ from sot_tui.work import git
 from sot_tui.work.merges import landing, messages, order, plan as plans, planning, wording
 from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
 from sot_tui.work.merges.upstream import UpstreamFetcher
+from sot_tui.work.outcomes import lost_folders
 from sot_tui.work.pulls.combined import sending
 from sot_tui.work.pulls.combined.plan import explain_unseen_work
 from sot_tui.work.remove_worktree import RemovalConsent
@@ -358,6 +360,8 @@ class _MergeCommand:
             noun = "tasks" if len(unfinished) > 1 else "task"
             print_stderr(f"{_PREFIX} left out {len(unfinished)} {noun} whose check has not ended")
         agents = list_passed_tasks(self._fleet, common, now)
+        if not agents and (move := describe_move(os.environ, identity.get_working_folder())):
+            raise RefusedError(f"{move.sentence}. {move.advice}")
         if not agents and not endpoints.find_running_engine(self._home, os.environ):
             raise RefusedError(f"No work in this project is known to have passed, since {NO_ENGINE}")
         if not agents:
@@ -368,6 +372,7 @@ class _MergeCommand:
         """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""
         args = self._args
         folder = agent_lookup.require_local_agent_folder(agent)
+        _refuse_if_folder_is_lost(folder)
         clean = not args.has_option("--keep")
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
@@ -504,6 +509,15 @@ class _MergeCommand:
         ended = despawning.despawn_agent(self._home, os.environ, self._caller, row)
         if isinstance(ended, spawning.TerminalCommandFailure):
             raise RefusedError(ended.message)
+
+
+def _refuse_if_folder_is_lost(folder: str) -> None:
+    if lost := lost_folders.find_lost_task_in(folder):
+        _, record = lost
+        command = lost_folders.format_restore_command(record.name)
+        raise RefusedError(
+            f"The folder of {record.branch} is gone, but git has kept its work. To get it back: {command}"
+        )
 
 
 def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOptions, *, ran_commands: bool) -> str:

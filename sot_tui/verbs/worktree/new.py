@@ -38,7 +38,7 @@ Examples:
   sot-tui worktree-new rotation --base origin/v2         branch off another local or remote branch
   sot-tui worktree-new rotation --task 'turn the axes'   give the new agent its first prompt
   sot-tui worktree-new rotation -- --model opus          pass arguments to the agent
-  sot-tui worktree-new rotation --restore                bring back a worktree that was discarded
+  sot-tui worktree-new rotation --restore                bring back a worktree that was deleted or discarded
 
 Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TEXT] [--attach PATH]
                             [--no-row] [-- ARGS...]
@@ -132,8 +132,8 @@ def _restore_worktree(shortname: str, base: str) -> int:
 
     try:
         worktree = discard_worktree.restore_worktree(identity.get_working_folder(), shortname, base)
-    except SotError as error:
-        return report_failure(f"{_PREFIX} {error.message}")
+    except (SotError, OSError) as error:
+        return report_failure(f"{_PREFIX} {describe_error(error)}")
     print_stderr(*(f"{_PREFIX} {warning}" for warning in worktree.errors))
     print_result(f"restored {worktree.path} on {worktrees.branch_name_for_worktree(shortname)}")
     print_result("  resume its conversation from the dashboard's history, or start a new agent there")

@@ -185,8 +185,7 @@ class BaseBranchFinder:
     def _read_branch_refs_following_rename(self, name: str) -> refs.BranchRefs:
         """Look up the branch `name`. If it no longer exists because it was renamed, look up its new name."""
         branch = self._read_branch_refs_cached(name)
-        new_name = "" if branch.commit else refs.find_name_after_branch_rename(self._reader, name)
-        return self._read_branch_refs_cached(new_name) if new_name else branch
+        return branch if branch.commit else self._read_branch_refs_cached(refs.find_present_name(self._reader, name))
 
     def _choose_base_skipping_merged_parent(
         self, parent: refs.BranchRefs, head: str, above: frozenset[str]

@@ -171,6 +171,13 @@ def find_name_after_branch_rename(reader: GitReader, old_name: str) -> str:
     return ""
 
 
+def find_present_name(reader: GitReader, name: str) -> str:
+    """Return the name that a branch has now: the same, unless it was renamed and no other has taken its name."""
+    if read_branch_refs(reader, name).commit:
+        return name
+    return find_name_after_branch_rename(reader, name) or name
+
+
 def is_ancestor(reader: GitReader, commit: str, descendant: str) -> bool:
     # `rev-list` prints nothing if `descendant` already contains `commit`.
     return commit == descendant or not reader.read_output_text("rev-list", "-n1", commit, "--not", descendant, "--")

@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 
 from sot_tui.base.git.decisions import DecidedWork
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.git.folder_ids import ensure_folder_id, read_folder_id
+from sot_tui.base.git.known_repositories import find_former_location
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.work.branches import base_branch, landed, refs, stacked
 from sot_tui.work.reviews.objects import ReviewDiffReader
@@ -32,19 +34,47 @@ def identify_repository(common: str) -> str:
     return short_hash(ascii(common))
 
 
-def identify_checkout(git_folder: str) -> str:
-    """Return the value of `DecidedWork.checkout`. Raises OSError."""
+def list_repository_identities(common: str) -> set[str]:
+    """Return the values of `DecidedWork.repository` whose rejections hold here, also before `sotd moved` has run."""
+    former = find_former_location(os.environ, common)
+    return {identify_repository(path) for path in (common, former) if path}
+
+
+def identify_checkout(git_folder: str, former_path: str | None = None) -> str:
+    """Return the value of `DecidedWork.checkout`, or the one that it had before a move. Raises OSError."""
     try:
         created = os.stat(f"{git_folder}/commondir").st_mtime_ns  # git writes it once, when it makes a worktree
     except FileNotFoundError:
         created = None
-    return short_hash(ascii((os.path.realpath(git_folder), created)))
+    return short_hash(ascii((former_path or os.path.realpath(git_folder), created)))
+
+
+class CheckoutIdentity(NamedTuple):
+    """The two values by which a stored decision names a checkout."""
+
+    checkout: str
+    worktree: str | None
+
+    def is_subject_of(self, work: DecidedWork, *, is_rejected: bool) -> bool:
+        """Only a rejection follows a worktree to a new place, since a copy must not get the original's acceptance."""
+        if work.checkout == self.checkout:
+            return True
+        return is_rejected and work.worktree is not None and work.worktree == self.worktree
+
+
+def read_identity(git_folder: str) -> CheckoutIdentity:
+    """Raises OSError."""
+    return CheckoutIdentity(identify_checkout(git_folder), read_folder_id(git_folder))
 
 
 def find_decision(decisions: Iterable[Decision], git_folder: str) -> Decision | None:
     """Return the latest decision about a checkout. Several tasks may have worked there. Raises OSError."""
-    identity = identify_checkout(git_folder)
-    own = (decision for decision in decisions if decision.work and decision.work.checkout == identity)
+    identity = read_identity(git_folder)
+    own = (
+        decision
+        for decision in decisions
+        if decision.work and identity.is_subject_of(decision.work, is_rejected=bool(decision.rejected_version))
+    )
     return max(own, key=lambda decision: decision.decided_at, default=None)
 
 
@@ -58,6 +88,8 @@ def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:
     )
     if not is_rejected:
         return work._replace(tree=snapshot.tree)
+    if is_task_branch(checkout, work.branch):
+        work = work._replace(worktree=ensure_folder_id(checkout.git_folder))
     return work._replace(commits=_list_own_commits(checkout, work.branch))
 
 

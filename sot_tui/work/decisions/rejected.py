@@ -23,12 +23,12 @@ class RejectedWorkFinder:
     def __init__(self, checkout: Checkout, decisions: Iterable[Decision]) -> None:
         self._checkout = checkout
         self._reader = GitReader(checkout.top)
-        repository = recording.identify_repository(checkout.common)
+        repositories = recording.list_repository_identities(checkout.common)
         # A later decision about a branch replaces an earlier one, as when discarded work is restored and accepted.
         latest = {
             decision.work.branch or decision.work.checkout: decision
             for decision in sorted(decisions, key=lambda decision: decision.decided_at)
-            if decision.work and decision.work.repository == repository
+            if decision.work and decision.work.repository in repositories
         }
         self._rejections = [
             decision.work for decision in latest.values() if decision.rejected_version and decision.work
@@ -39,10 +39,10 @@ class RejectedWorkFinder:
         checkout = self._checkout
         if not (self._rejections and checkout.head and checkout.base):
             return {}
-        identity = recording.identify_checkout(checkout.git_folder)
+        identity = recording.read_identity(checkout.git_folder)
         predecessors = {}
         for work in self._rejections:
-            if work.checkout == identity or work.branch == checkout.branch:
+            if identity.is_subject_of(work, is_rejected=True) or work.branch == checkout.branch:
                 continue
             commits = self._list_carried_commits(work)
             is_base = work.branch == checkout.base and self.is_branch_rejected(checkout.base)
@@ -59,7 +59,7 @@ class RejectedWorkFinder:
         if not folder:  # its worktree was removed, or has left the branch
             return any(entry.commit in work.commits for entry in self._read_reflog(branch))
         git_folder = worktrees.read_gitdir_from_dot_git_file(folder)
-        return bool(git_folder) and recording.identify_checkout(git_folder) == work.checkout
+        return bool(git_folder) and recording.read_identity(git_folder).is_subject_of(work, is_rejected=True)
 
     @cached_property
     def remaining_bases(self) -> list[str]:

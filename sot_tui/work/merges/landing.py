@@ -22,6 +22,7 @@ from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeSt
 from sot_tui.work.merges.moving import BuiltTask
 from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.merges.workbench import Workbench
+from sot_tui.work.outcomes import recording
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -115,6 +116,7 @@ class _Landing:
                 if chain:
                     self._report_staying_tasks()
                     moving.move_target(context, chain, old)
+                    self._record_outcomes(chain, old)
                     self._forget_returns(chain)
                 results = {task.position: self._announce(task, old, chain[-1].built.commit) for task in chain}
                 to_clean_up = [] if first.is_in_place else chain
@@ -159,6 +161,23 @@ class _Landing:
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         return [results.get(position) or self._failures[position] for position in range(len(self._tasks))]
+
+    def _record_outcomes(self, chain: list[BuiltTask], old: str) -> None:
+        new = chain[-1].built.commit
+        for task in chain:
+            plan = task.plan
+            if not plan.is_main_checkout and (task.has_own_work or task.is_cleared):
+                commits = tuple(commit.id for commit in plan.commits.own[-landed.MAX_COMPARED_COMMITS :])
+                landing = recording.Landing(
+                    target=plan.target,
+                    result=new,
+                    has_moved_target=new != old,
+                    has_work=task.has_own_work,
+                    title=task.options.subject,
+                    commits=commits,
+                )
+                with suppress(SotError, OSError):  # the landing stands, and git tells of it when it is next asked
+                    recording.record_landing(plan.source.path, landing)
 
     def _forget_returns(self, chain: list[BuiltTask]) -> None:
         """Let no task of the chain still wait for the user because an earlier pull request came back without it."""

@@ -54,6 +54,20 @@ def lock_repository(
         os.close(lock)
 
 
+@contextmanager
+def try_lock_repository(common: str) -> Iterator[bool]:
+    """Hold the lock if nothing runs in the repository, and yield whether that is so. It creates no file."""
+    try:
+        lock = os.open(f"{get_merge_state_folder(common)}/merge-lock", os.O_RDWR | os.O_NONBLOCK)
+    except OSError as error:
+        yield isinstance(error, FileNotFoundError)  # the repository is gone, or nothing has run there
+        return
+    try:
+        yield Disk().try_lock(lock)
+    finally:
+        os.close(lock)
+
+
 def is_merge_waiting(common: str) -> bool:
     with open(f"{get_merge_state_folder(common)}/{_WAITING_FILE}", "a+b") as waiting:
         return not Disk().try_lock(waiting.fileno())

@@ -14,11 +14,12 @@ from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, new_worktree, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch
-from sot_tui.work.branches.refs import is_ancestor
+from sot_tui.work.branches.refs import find_present_name, is_ancestor
 from sot_tui.work.merges import fast_forward, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.merges.wording import describe_updated_folder
+from sot_tui.work.outcomes import recording
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
         repo = plans.find_repository(folder)
         top = repo.main.path
         common = git.find_common_git_folder(folder)
-        merges = records.read_merge_records(home, common)
+        merges = _follow_renamed_targets(top, records.read_merge_records(home, common))
         record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
         if record is None:
             raise RefusedError(f"There is no merge to undo in {repo.project_path}")
@@ -78,6 +79,12 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
         return plan._replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
+
+
+def _follow_renamed_targets(top: str, merges: list[records.MergeRecord]) -> list[records.MergeRecord]:
+    reader = GitReader(top)
+    names = {target: find_present_name(reader, target) for target in {merge.target for merge in merges}}
+    return [merge._replace(target=names[merge.target]) for merge in merges]
 
 
 def _lacks_worktree(record: records.MergeRecord) -> bool:
@@ -198,6 +205,10 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
         except (SotError, OSError) as error:
             notes[f"Its work is on {item.branch}, but restoring the rest failed: {describe_error(error)}"] = None
             folders = [other for other in folders if other != item]
+        try:
+            recording.record_undo(plan.common, item.folder, is_recreated=item in folders)
+        except (SotError, OSError) as error:
+            notes[f"{item.branch} may still be recorded as landed: {describe_error(error)}"] = None
     if folders:
         owner = f"Branch {folders[0].branch}" if len(plan.landing) > 1 else "Its branch"
         restored = f"{len(folders)} worktrees" if len(folders) > 1 else f"{owner} and {folders[0].folder}"

@@ -12,7 +12,9 @@ from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, UnreadableError
+from sot_tui.base.git.folder_ids import ensure_folder_id, read_folder_id
+from sot_tui.base.git.task_records import read_task_records
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
@@ -41,25 +43,37 @@ class StoredComments(NamedTuple):
 class _WorktreeIdentity(NamedTuple):
     """Tells a worktree from an earlier or later one at the same path.
 
-    It records the modification time of a file that git writes only when it creates a worktree.
+    It records the modification time of a file that git writes only when it creates a worktree. A backup or a restore
+    changes that time, but keeps the worktree's id.
     """
 
     folder: str
     marker: str
     """The path of that file. Empty if the folder was already gone."""
     modified_ns: str
+    worktree_id: str | None = None
 
     def is_outdated(self) -> bool:
         """Return whether the worktree is known to have been removed. False if it is only unreadable or unmounted."""
         if not self.marker:
             return True
+        if self.worktree_id and self.worktree_id == read_folder_id(os.path.dirname(self.marker)):
+            return False
         try:
             return str(os.stat(self.marker).st_mtime_ns) != self.modified_ns
         except FileNotFoundError:
             repository, is_linked, _ = self.marker.rpartition("/worktrees/")
-            return self.marker.endswith("/commondir") and bool(is_linked) and os.path.isdir(repository)
+            is_pruned = self.marker.endswith("/commondir") and bool(is_linked) and os.path.isdir(repository)
+            return is_pruned and not self._can_be_restored(repository)
         except OSError:
             return False
+
+    def _can_be_restored(self, common: str) -> bool:
+        try:
+            record = read_task_records(common).find_in_worktree(self.worktree_id) if self.worktree_id else None
+        except UnreadableError:
+            return True
+        return record is not None and record.has_kept_work and not os.path.lexists(self.folder)
 
 
 def reviews_folder(environ: Mapping[str, str]) -> str:
@@ -170,6 +184,9 @@ class ReviewStore:
     def _write_review_file(self, name: str, fields: Mapping[str, object]) -> None:
         path = f"{self._review_folder}/{_WORKTREE}"
         stamp = None if os.path.exists(path) else self._identify_current_worktree()
+        if stamp and stamp.marker.endswith("/commondir"):
+            with suppress(OSError):
+                stamp = stamp._replace(worktree_id=ensure_folder_id(os.path.dirname(stamp.marker)))
         if stamp:
             JsonFile(self._disk, path).write(stamp._asdict())
         JsonFile(self._disk, f"{self._review_folder}/{name}").write(fields)

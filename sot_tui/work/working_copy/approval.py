@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
 HOW_TO_ANSWER = "press = in the dashboard"
 _POLL_SECS = 0.5
@@ -43,6 +43,13 @@ def approve(common: str, command: str) -> None:
     path = _get_approval_path(common, command)
     paths.make_folder(Disk(), os.path.dirname(path))
     os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600))
+
+
+def move_approvals(old_common: str, common: str, commands: Iterable[str]) -> None:
+    """Take those of these commands that were approved, and the choice to check turns, to a repository's new place."""
+    for command in filter(None, (*commands, _EACH_TURN)):
+        with suppress(FileNotFoundError):
+            os.replace(_get_approval_path(old_common, command), _get_approval_path(common, command))
 
 
 def checks_turns(common: str) -> bool:

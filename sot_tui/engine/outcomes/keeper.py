@@ -1,0 +1,220 @@
+"""Decides which worktrees must be recorded again, and records them. It runs git, so use it in a thread."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.git import known_repositories
+from sot_tui.base.git.check import CheckState
+from sot_tui.base.git.folder_ids import read_folder_id
+from sot_tui.base.git.task_records import Outcome, read_task_records
+from sot_tui.fleet import labels
+from sot_tui.fleet.checks.morning import read_cost
+from sot_tui.fleet.lifecycle.records import MissingFolder
+from sot_tui.fleet.planned.task_list import fingerprint
+from sot_tui.fleet.turns.last_turn import get_turn
+from sot_tui.fleet.values import State
+from sot_tui.work import worktrees
+from sot_tui.work.changes import fingerprint_file
+from sot_tui.work.checks.inputs import find_repository_without_git
+from sot_tui.work.outcomes import judging, lost_folders, recording
+from sot_tui.work.outcomes.recording import TaskLabel
+from sot_tui.work.project_environment import find_checkout_above
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.base.clock import Clock
+    from sot_tui.base.git.task_records import TaskRecord
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
+    from sot_tui.fleet.values import Fleet
+
+RETRY_SECS = 60.0
+"""How long it takes until a worktree that could not be recorded is tried again."""
+_FAILURES_BEFORE_REPORT = 2
+
+
+def label_planned_task(stored: StoredTask) -> TaskLabel:
+    task = stored.task
+    return TaskLabel(task.id, task.title, stored.keys or (fingerprint(task.text),), task.planned_at)
+
+
+class _Place(NamedTuple):
+    """The linked worktree that has, or had, an agent's folder."""
+
+    top: str
+    common: str
+
+
+class WorkKeeper:
+    """Records a worktree again when its agent has had a turn, a check or a decision. Otherwise it runs no git."""
+
+    def __init__(self, clock: Clock, environ: Mapping[str, str]) -> None:
+        self._clock = clock
+        self._environ = environ
+        self._places: dict[str, _Place | None] = {}
+        """By work folder. None for one that is in no linked worktree."""
+        self._looked_after: dict[str, float] = {}
+        """By agent id, the turn after which its folder was last looked at. It may have become a worktree since."""
+        self._stamps: dict[str, object] = {}
+        """By worktree, what was known about it when it was last recorded or judged."""
+        self._failures: dict[str, tuple[int, float]] = {}
+        """By worktree: how often in a row it could not be recorded, and when that was last tried."""
+        self._presence: dict[str, bool] = {}
+        """Whether each worktree was there in the last round that has ended."""
+        self._remembered: set[str] = set()
+        self.errors: dict[str, str] = {}
+        """Why the work in some worktrees is not safe."""
+
+    @property
+    def follows_worktrees(self) -> bool:
+        return any(self._places.values())
+
+    def has_any_folder_come_or_gone(self) -> bool:
+        return any(_is_present(top) != was_present for top, was_present in self._presence.items())
+
+    def update(self, fleet: Fleet, agents: Sequence[AgentView], tasks: TaskFileContents) -> dict[str, MissingFolder]:
+        """Record what is due, and return the tasks whose worktrees are gone, by their agents' folders."""
+        self._places = {agent.work_folder: self._find_place(agent) for agent in agents}
+        self._looked_after = {agent.id: self._looked_after.get(agent.id, 0.0) for agent in agents}
+        by_place: dict[_Place, list[AgentView]] = {}
+        for agent in agents:
+            if place := self._places[agent.work_folder]:
+                by_place.setdefault(place, []).append(agent)
+        tops = {place.top for place in by_place}
+        self._stamps = {top: stamp for top, stamp in self._stamps.items() if top in tops}
+        self._failures = {top: failure for top, failure in self._failures.items() if top in tops}
+        self.errors = {top: error for top, error in self.errors.items() if top in tops}
+        planned = {stored.task.id: stored for stored in (*tasks.finished, *tasks.tasks)} if by_place else {}
+        missing: dict[str, MissingFolder] = {}
+        presence = {top: _is_present(top) for top in tops}
+        for place, workers in by_place.items():
+            if presence[place.top]:
+                self._record_if_due(fleet, place, workers, planned)
+            elif loss := self._judge_missing_folder(place):
+                missing |= dict.fromkeys((agent.work_folder for agent in workers), loss)
+        self._presence = presence
+        return missing
+
+    def _find_place(self, agent: AgentView) -> _Place | None:
+        folder = agent.work_folder
+        turn = get_turn(agent, self._clock.now()).mark.stamp
+        if self._places.get(folder) or (folder in self._places and self._looked_after.get(agent.id) == turn):
+            return self._places[folder]
+        self._looked_after[agent.id] = turn
+        common = find_repository_without_git(folder)
+        top = find_checkout_above(folder) if common else ""
+        is_linked = bool(top) and os.path.exists(f"{worktrees.read_gitdir_from_dot_git_file(top) or top}/commondir")
+        if common and (is_linked or agent.row):
+            self._remember(common)
+        if is_linked:
+            return _Place(top, common)
+        records = None if common else known_repositories.find_records_of_folder(self._environ, folder)
+        record = records.find_in_folder(folder) if records else None
+        return _Place(records.get_folder(record), records.common) if records and record else None
+
+    def _remember(self, common: str) -> None:
+        if common not in self._remembered:
+            with suppress(OSError):  # a repository that cannot be written has no tasks
+                known_repositories.remember_repository(self._environ, common)
+                self._remembered.add(common)
+
+    # -- worktrees that are there --------------------------------------------------------------------------------------
+
+    def _record_if_due(
+        self, fleet: Fleet, place: _Place, workers: Sequence[AgentView], planned: Mapping[str, StoredTask]
+    ) -> None:
+        now = self._clock.now()
+        # Of two agents in one worktree, the planned one stands for the task.
+        agent = min(workers, key=lambda worker: (worker.task is None, worker.check is None))
+        stored = planned.get(agent.task_id)
+        ends = [get_turn(worker, now).mark.stamp for worker in workers if not _is_working(worker, now)]
+        if not (ends and (any(ends) or agent.check or agent.decision)) or (stored and stored.trial):
+            return
+        label = _describe_task(agent, stored)._replace(finished_at=max(ends) or None)
+        git = fleet.git.get(agent.work_folder)
+        is_merged = bool(git and git.is_merged) or bool(agent.check and agent.check.is_merged)
+        stamp = (max(ends), label.checked_commit, label.is_rejected, is_merged, git.head if git else None)
+        earlier = self._stamps.get(place.top)
+        failures, tried_at = self._failures.get(place.top, (0, 0.0))
+        is_retry_due = 0 < failures < _FAILURES_BEFORE_REPORT or (failures and now > tried_at + RETRY_SECS)
+        if stamp == earlier and not is_retry_due:
+            return
+        self._stamps[place.top] = stamp
+        try:
+            if earlier or is_merged or not _is_recorded(place, label):
+                recording.record_work(place.top, label)
+        except (SotError, OSError) as error:
+            self._note_failure(place.top, failures + 1, describe_error(error))
+        else:
+            self._failures.pop(place.top, None)
+            self.errors.pop(place.top, None)
+
+    def _note_failure(self, top: str, failures: int, reason: str) -> None:
+        """One failure proves nothing, since the worktree may just have been removed."""
+        self._failures[top] = (failures, self._clock.now())
+        is_ours = os.path.exists(f"{worktrees.read_gitdir_from_dot_git_file(top)}/{worktrees.ORIGIN_FILE}")
+        if failures >= _FAILURES_BEFORE_REPORT and is_ours:
+            self.errors[top] = f"the work in {top} is not kept under a ref: {reason}"
+
+    # -- worktrees that are gone ---------------------------------------------------------------------------------------
+
+    def _judge_missing_folder(self, place: _Place) -> MissingFolder | None:
+        self.errors.pop(place.top, None)
+        try:
+            records = read_task_records(place.common)
+        except SotError:
+            return None
+        record = records.find_in_folder(place.top)
+        if record is None:
+            return None
+        stamp = (record, _fingerprint_branches(place.common, record))
+        if self._stamps.get(place.top) != stamp:
+            self._stamps[place.top] = stamp
+            with suppress(SotError, OSError):  # without evidence, it has not landed
+                record = judging.judge_task(records, record)
+        can_be_restored = lost_folders.is_lost(records, record)
+        if record.outcome is Outcome.OPEN and not can_be_restored:
+            return None  # the worktree was not ours, and its branch may yet be merged
+        return MissingFolder(record.outcome is Outcome.LANDED, can_be_restored, record.changed_at)
+
+
+def _is_present(top: str) -> bool:
+    return os.path.lexists(f"{top}/.git")
+
+
+def _is_working(agent: AgentView, now: float) -> bool:
+    return agent.status(now).reported is State.WORKING or agent.is_setting_up
+
+
+def _describe_task(agent: AgentView, stored: StoredTask | None) -> TaskLabel:
+    label = label_planned_task(stored) if stored else TaskLabel(agent.task_id)
+    decision = agent.decision
+    check = agent.check
+    has_checked_work = check is not None and check.state is not CheckState.NO_CHANGES
+    return label._replace(
+        title=label.title or labels.build_agent_label_from_unique_name(agent, "", "").title,
+        is_rejected=bool(decision and decision.rejected_version and decision.rejected_version == decision.version),
+        checked_commit=(check.commit or None) if check and has_checked_work else None,
+        cost=read_cost(agent),
+    )
+
+
+def _is_recorded(place: _Place, label: TaskLabel) -> bool:
+    """Return whether an earlier engine has recorded a worktree as it is, so that a start need not run git for it."""
+    worktree_id = read_folder_id(worktrees.read_gitdir_from_dot_git_file(place.top))
+    record = read_task_records(place.common).find_in_worktree(worktree_id) if worktree_id else None
+    if record is None or not label.finished_at or (record.seen_at or 0.0) < label.finished_at:
+        return False
+    has_same_decision = label.is_rejected == (record.outcome is Outcome.REJECTED)
+    return has_same_decision and label.checked_commit in {None, record.commit} and record.task_id == label.task_id
+
+
+def _fingerprint_branches(common: str, record: TaskRecord) -> list[object]:
+    """Return what changes when a task's branch or target moves. The main checkout's log stands in for a renamed one."""
+    refs = (f"refs/heads/{record.branch}", f"refs/heads/{record.target}", f"refs/remotes/origin/{record.target}")
+    return [fingerprint_file(f"{common}/{name}") for name in (*refs, "logs/HEAD", "packed-refs", "reftable")]

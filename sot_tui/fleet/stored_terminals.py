@@ -1,0 +1,48 @@
+"""Finds the terminals that have not been removed, also those that no engine lists."""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base import paths
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.base.disk import Disk
+
+_ID_LINE = re.compile(rb"""workspace_id\s*=\s*["']([\w.-]+)""")
+_MAX_FILE_BYTES = 1 << 18
+
+
+class StoredTerminals(NamedTuple):
+    ids: frozenset[str]
+    is_complete: bool
+    """False if a file did not tell whose it is, so that no terminal is known to be removed."""
+
+
+def read_stored_terminal_ids(disk: Disk, environ: Mapping[str, str]) -> StoredTerminals:
+    """Read the ids in all terminals' files, even in invalid ones.
+
+    That includes the files under other host names, such as that of the machine from which the home was copied.
+    """
+    config_folder = paths.config_folder(environ)
+    prefix = os.path.basename(paths.row_config_folder(environ, ""))
+    try:
+        folders = [f"{config_folder}/{name}" for name in disk.listdir(config_folder) if name.startswith(prefix)]
+        files = [f"{folder}/{name}" for folder in filter(os.path.isdir, folders) for name in disk.listdir(folder)]
+    except OSError as error:
+        return StoredTerminals(frozenset(), is_complete=isinstance(error, FileNotFoundError))
+    ids = [_read_id(disk, path) for path in files if path.endswith(".toml")]
+    return StoredTerminals(frozenset(filter(None, ids)), is_complete=None not in ids)
+
+
+def _read_id(disk: Disk, path: str) -> str | None:
+    try:
+        data = disk.read_with_size_limit(path, _MAX_FILE_BYTES)
+    except OSError:
+        return None
+    match = _ID_LINE.search(data.replace(b"\0", b""))  # an editor may have saved it as UTF-16
+    return match[1].decode() if match else None

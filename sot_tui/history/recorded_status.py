@@ -1,0 +1,79 @@
+"""Tells from the repositories' records what became of a past turn's work. It starts no git for a settled task."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git.known_repositories import find_records_of_folder
+from sot_tui.base.git.task_records import Outcome, get_records_path
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKNOWN
+from sot_tui.work.outcomes import judging
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.base.git.task_records import TaskRecord, TaskRecords
+
+_SETTLED = frozenset({Outcome.LANDED, Outcome.NO_CHANGE, Outcome.REJECTED, Outcome.REMOVED})
+_SLACK_SECS = 1.0
+"""Git keeps whole seconds."""
+
+
+class TurnStatus(NamedTuple):
+    """A turn's project, the files that it changed, and their merge status."""
+
+    project: str
+    files: tuple[str, ...]
+    state: str
+
+
+class RecordedTurns:
+    """Finds the settled task to which a turn belongs. It reads each repository's records once."""
+
+    def __init__(self, environ: Mapping[str, str]) -> None:
+        self._environ = environ
+        self._by_folder: dict[str, TaskRecords | None] = {}
+        self._by_repository: dict[str, TaskRecords] = {}
+
+    def describe_damage(self) -> dict[str, str]:
+        """Return what is wrong with the records that were read, by their path."""
+        damaged = (records for records in self._by_repository.values() if records.damage)
+        return {get_records_path(records.common): "some lines are damaged" for records in damaged}
+
+    def find_status(self, folder: str, edited: tuple[str, ...], began: float, ended: float) -> TurnStatus | None:
+        """Return None if git must be asked, because the turn belongs to no task, or to one that is still open."""
+        records = self._find_records(folder)
+        if records is None:
+            return None
+        # A folder's tasks follow one another, so the turn belongs to the first that was settled after it began.
+        owners = (
+            record
+            for record in records.list_in_folder(folder)
+            if record.outcome not in _SETTLED or began <= record.changed_at + _SLACK_SECS
+        )
+        record = next(owners, None)
+        if record is None or record.outcome not in _SETTLED or record.files is None:
+            return None
+        files = {path.removeprefix(f"{records.get_folder(record)}/") for path in edited}
+        files |= {path for path, at in record.files.items() if began - _SLACK_SECS < at <= ended + _SLACK_SECS}
+        return TurnStatus(records.project, tuple(sorted(files)), _describe_state(record, files))
+
+    def _find_records(self, folder: str) -> TaskRecords | None:
+        if folder not in self._by_folder:
+            records = find_records_of_folder(self._environ, folder) if folder.startswith("/") else None
+            if records and records.common not in self._by_repository:
+                with suppress(UnreadableError):
+                    records = judging.read_current_records(records.common)
+                self._by_repository[records.common] = records
+            self._by_folder[folder] = self._by_repository[records.common] if records else None
+        return self._by_folder[folder]
+
+
+def _describe_state(record: TaskRecord, files: set[str]) -> str:
+    if record.outcome is Outcome.LANDED:
+        return UNKNOWN if files and files.isdisjoint(record.files or ()) else MERGED  # it landed without them
+    if record.outcome is Outcome.NO_CHANGE or not record.files:
+        return UNKNOWN if files else ""
+    return NOT_COMMITTED if record.commit and record.commit != record.head else NOT_MERGED
