@@ -331,7 +331,7 @@ _ACTIONS = (
         "feedback",
         ("E",),
         "check",
-        "Send a failure back, move it off rejected work, or read its check.",
+        "Send a failure back, go on with a task that cannot land, or read its check.",
         writes=True,
         gives_way=True,
     ),

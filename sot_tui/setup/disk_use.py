@@ -13,14 +13,14 @@ from enum import Enum
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.stored_terminals import read_stored_terminal_ids
+from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
 from sot_tui.work import git, side_folders
 from sot_tui.work.merges import locking
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-    from sot_tui.fleet.stored_terminals import StoredTerminals
+    from sot_tui.fleet.reading.stored_terminals import StoredTerminals
 
 FREE_COMMAND = "sot-tui worktree-clean --caches"
 _BLOCK_BYTES = 512

@@ -84,7 +84,9 @@ class AwaitedWorkReader:
         if snapshot.files is None:
             raise UnreadableError(", ".join(snapshot.notes))
         has_work = bool(snapshot.files) or snapshot.has_landed
-        if tree.git_folder != tree.common and has_work and (snapshot.clean or checked_commit):
+        # The first reading shows that the record is about the awaited worktree, and not an earlier one of its name.
+        is_due = snapshot.clean or checked_commit or self._work == AwaitedWork()
+        if tree.git_folder != tree.common and has_work and is_due:
             remember_repository(self._environ, tree.common)
             recording.record_work(self._folder, recording.TaskLabel(checked_commit=checked_commit or None))
         self._snapshot = snapshot

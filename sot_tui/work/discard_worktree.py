@@ -38,9 +38,12 @@ def describe_nested_repository(tree: Worktree) -> str:
     return f"{nested[0]} in it is another repository" if nested else ""
 
 
-def save_work_and_remove_worktree(repo: Repository, state: WorktreeState, record: TaskRecord | None) -> tuple[str, str]:
+def save_work_and_remove_worktree(
+    repo: Repository, state: WorktreeState, record: TaskRecord | None = None
+) -> tuple[str, str]:
     """Discard a worktree that the guards in `removal.py` have let go. Raises SotError if it stays.
 
+    If its folder is gone, its `record` tells which files it had.
     Returns the command that restores its work ("" if it had none), and git's error if the branch is left.
     """
     tree = state.tree

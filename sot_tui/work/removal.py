@@ -115,7 +115,7 @@ def _find_record(common: str, tree: Worktree, *, is_merged: bool) -> TaskRecord 
     with suppress(SotError, OSError):
         record = recording.find_record_before_removal(common, tree.path)
         if is_merged and (record is None or record.outcome not in {Outcome.LANDED, Outcome.NO_CHANGE}):
-            recording.record_work(tree.path)
+            recording.record_work(tree.path, is_known_whole=True)
         elif record:
             judging.judge_task(read_task_records(common), record)
         return recording.find_record_before_removal(common, tree.path)

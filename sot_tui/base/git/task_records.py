@@ -59,6 +59,8 @@ class TaskRecord(NamedTuple):
     began_at: float | None = None
     seen_at: float | None = None
     """When its worktree was last seen."""
+    turn: float | None = None
+    """The stamp of the last turn whose work was recorded."""
     worktree: str | None = None
     """The id of its worktree (`folder_ids.py`)."""
     name: str = ""

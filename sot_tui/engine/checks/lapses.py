@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.git.check import CheckState
 from sot_tui.work.changes import fingerprint_file
-from sot_tui.work.checks.inputs import read_inputs_again
+from sot_tui.work.checks.inputs import find_repository_without_git, read_inputs_again
 from sot_tui.work.checks.stray_files import select_still_changed
 from sot_tui.work.checks.values import CheckInputs
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Iterable, Sequence
 
     from sot_tui.engine.checks.store import CheckRecord
 
@@ -22,6 +23,7 @@ MAX_LOOKS = 20
 """The most results that git looks at in `FILES_SECS`. With more results, each is looked at less often."""
 MAX_RERUNS = 2
 """How many checks such edits may cause after one turn. A server may write to a log in the worktree all night."""
+_FILES_CHANGED = "Its files have changed since the check"
 
 
 class LapseDetector:
@@ -78,7 +80,7 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
     if current.files == before.files:
         return record
     if before.is_main_checkout or record.reruns >= MAX_RERUNS:
-        return mark_not_run(record, "Its files have changed since the check")
+        return mark_not_run(record, _FILES_CHANGED)
     return record.restart(CheckState.CHECKING)._replace(reruns=record.reruns + 1)
 
 
@@ -86,6 +88,17 @@ def _without_undone_strays(record: CheckRecord) -> CheckRecord:
     check = record.check
     strays = select_still_changed(check.repository, check.doubts.main_checkout_changes)
     return record._replace(check=check._replace(doubts=check.doubts._replace(main_checkout_changes=strays)))
+
+
+def list_readable_again(records: Iterable[CheckRecord]) -> list[str]:
+    """List the folders that git could not read at their last check, and that lead to a repository now."""
+    unread = (
+        record.folder
+        for record in records
+        if record.check.state is CheckState.NOT_RUN and not record.details.inputs.top
+        if record.check.summary != _FILES_CHANGED
+    )
+    return [folder for folder in unread if os.path.isfile(f"{find_repository_without_git(folder)}/HEAD")]
 
 
 def mark_not_run(record: CheckRecord, reason: str) -> CheckRecord:

@@ -18,7 +18,7 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import tries
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.checks.jobs import CheckJobs
-from sot_tui.engine.checks.lapses import LapseDetector
+from sot_tui.engine.checks.lapses import LapseDetector, list_readable_again
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.shared_folders import can_begin_checks, choose_checked_agents
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
@@ -194,6 +194,8 @@ class CheckService:
         await core.get(TerminalServices).checked.wait()
         if store.records or store.requests:
             await core.get(create_session_watcher).rescan_and_wait()
+            for folder in await core.pool.run(list_readable_again, list(store.records.values())):
+                self.retry_unread(folder)  # as after `sotd moved`
         listener = asyncio.create_task(self._listen_to_turns())
         try:
             while True:

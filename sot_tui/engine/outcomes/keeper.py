@@ -138,7 +138,8 @@ class WorkKeeper:
         label = _describe_task(agent, stored)._replace(finished_at=max(ends) or None)
         git = fleet.git.get(agent.work_folder)
         is_merged = bool(git and git.is_merged) or bool(agent.check and agent.check.is_merged)
-        stamp = (max(ends), label.checked_commit, label.is_rejected, is_merged, git.head if git else None)
+        head = git.head if git else None
+        stamp = (max(ends), label.checked_commit, label.is_rejected, is_merged, head)
         earlier = self._stamps.get(place.top)
         failures, tried_at = self._failures.get(place.top, (0, 0.0))
         is_retry_due = 0 < failures < _FAILURES_BEFORE_REPORT or (failures and now > tried_at + RETRY_SECS)
@@ -146,7 +147,7 @@ class WorkKeeper:
             return
         self._stamps[place.top] = stamp
         try:
-            if earlier or is_merged or not _is_recorded(place, label):
+            if not _is_recorded(place, label, head, is_merged=is_merged):
                 recording.record_work(place.top, label)
         except (SotError, OSError) as error:
             self._note_failure(place.top, failures + 1, describe_error(error))
@@ -204,14 +205,16 @@ def _describe_task(agent: AgentView, stored: StoredTask | None) -> TaskLabel:
     )
 
 
-def _is_recorded(place: _Place, label: TaskLabel) -> bool:
-    """Return whether an earlier engine has recorded a worktree as it is, so that a start need not run git for it."""
+def _is_recorded(place: _Place, label: TaskLabel, head: str | None, *, is_merged: bool) -> bool:
+    """Return whether the record has all that is known of a worktree, so that a new engine or dashboard runs no git."""
     worktree_id = read_folder_id(worktrees.read_gitdir_from_dot_git_file(place.top))
     record = read_task_records(place.common).find_in_worktree(worktree_id) if worktree_id else None
-    if record is None or not label.finished_at or (record.seen_at or 0.0) < label.finished_at:
+    if record is None or (record.turn, record.task_id) != (label.finished_at, label.task_id):
         return False
-    has_same_decision = label.is_rejected == (record.outcome is Outcome.REJECTED)
-    return has_same_decision and label.checked_commit in {None, record.commit} and record.task_id == label.task_id
+    if is_merged and record.outcome is not Outcome.LANDED:
+        return False
+    has_same_work = label.checked_commit in {None, record.commit} and head in {None, record.head}
+    return has_same_work and label.is_rejected == (record.outcome is Outcome.REJECTED)
 
 
 def _fingerprint_branches(common: str, record: TaskRecord) -> list[object]:

@@ -16,11 +16,11 @@ from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.fleet.planned.values import HISTORY, RESEMBLES, PlanWarning
-from sot_tui.work.outcomes import judging
+from sot_tui.work.outcomes import judging, lost_folders
 from sot_tui.work.outcomes.judging import Whereabouts
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Container, Iterable, Iterator, Sequence
 
     from sot_tui.base.git.task_records import TaskRecord, TaskRecords
     from sot_tui.fleet.planned.task_file import StoredTask
@@ -35,7 +35,11 @@ class EarlierTasks:
     Those that wait or run come from the engine, and all others from the repository's records.
     """
 
-    def __init__(self, project: str, active: Sequence[StoredTask], records: TaskRecords | None) -> None:
+    def __init__(
+        self, project: str, active: Sequence[StoredTask], records: TaskRecords | None, listed_folders: Container[str]
+    ) -> None:
+        """`listed_folders` has the folders that are gone, although their agents are still listed."""
+        self._listed_folders = listed_folders
         self._project_name = os.path.basename(project)
         self._active = [stored for stored in active if stored.task.project == project]
         self._active_by_key = {
@@ -73,13 +77,23 @@ class EarlierTasks:
         unknown_lines = []
         for new in new_tasks:
             records = [record for key in new.keys for record in self._list_records(key)]
-            if records and records[-1].outcome is Outcome.UNKNOWN:
-                problem = f"{quote_title(new.title)} has run before, and it is not known whether it landed"
-                yield PlanWarning(RESEMBLES, sanitize_line(problem), line=new.line)
+            doubt = self._describe_doubt(records[-1]) if records else None
+            if doubt:
+                yield PlanWarning(
+                    RESEMBLES, sanitize_line(f"{quote_title(new.title)} has run before, {doubt}"), line=new.line
+                )
             elif not records and self._active_by_key.keys().isdisjoint(new.keys):
                 unknown_lines.append(new)  # any other was put back by the user, or its work was discarded
         if unknown_lines:
             yield from self._warn_of_resemblance(unknown_lines)
+
+    def _describe_doubt(self, record: TaskRecord) -> str | None:
+        """Say what the user should know before a task's line is planned again."""
+        if record.outcome is Outcome.UNKNOWN:
+            return "and it is not known whether it landed"
+        if self._records and record.has_kept_work and lost_folders.is_lost(self._records, record):
+            return f"and `{lost_folders.format_restore_command(record.name)}` brings its work back"
+        return None
 
     def _warn_of_resemblance(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
         """Warn of each line that may be an earlier task's, edited."""
@@ -118,7 +132,9 @@ class EarlierTasks:
         is_original = whereabouts is Whereabouts.IN_ORIGINAL  # no task of a copy may wait for the original's
         if record.outcome is Outcome.REJECTED:  # its folder holds its followers, whether or not that is still there
             return EarlierTask("rejected", name, "" if is_original else records.get_folder(record))
-        if is_original or (whereabouts is Whereabouts.GONE and not record.has_kept_work):
+        # Whoever has removed both its agent and its folder may want to try again. A warning tells of its work.
+        is_given_up = whereabouts is Whereabouts.GONE and records.get_folder(record) not in self._listed_folders
+        if is_original or is_given_up:
             return None
         return EarlierTask("started", name, records.get_folder(record))
 

@@ -28,7 +28,7 @@ from sot_tui.work.branches import start_point
 from sot_tui.work.outcomes import judging
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Container, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import PlanTasks
@@ -66,7 +66,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     report = None
     if request.source is not None:
         source = _load_list(request.source, request.root, top, environ)
-        earlier = _find_earlier_tasks(top, known)
+        earlier = _find_earlier_tasks(top, known, core.fleet.missing_folders)
         try:
             reading = ListReading(source, earlier.find)
         except UsageError as error:
@@ -96,11 +96,12 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     return DraftPlan(tasks, [task.keys for task in listed], tuple(warnings), report)
 
 
-def _find_earlier_tasks(top: str, known: TaskFileContents) -> EarlierTasks:
+def _find_earlier_tasks(top: str, known: TaskFileContents, missing_folders: Container[str]) -> EarlierTasks:
     if not os.path.lexists(f"{top}/.git"):
-        return EarlierTasks(top, known.tasks, None)
+        return EarlierTasks(top, known.tasks, None, ())
     project = os.path.realpath(git.find_repository(top).project_path)
-    return EarlierTasks(project, known.tasks, judging.read_current_records(git.find_common_git_folder(top)))
+    records = judging.read_current_records(git.find_common_git_folder(top))
+    return EarlierTasks(project, known.tasks, records, missing_folders)
 
 
 def _load_list(source: TaskList, root: str, top: str, environ: Mapping[str, str]) -> TaskList:

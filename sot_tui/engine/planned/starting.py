@@ -193,7 +193,9 @@ class TaskStart:
         is_same_repository = verdict.repository and os.path.samefile(
             verdict.repository, git.find_common_git_folder(task.root)
         )
-        base = refs.find_present_name(GitReader(task.root), verdict.base if is_same_repository else task.base)
+        base = verdict.base if is_same_repository else task.base
+        with suppress(SotError):  # creating the worktree reports it
+            base = refs.find_present_name(GitReader(task.root), base)
         request = replace(request, worktree=task.short_name, base=base)
         stack_on = verdict.stack_on if is_same_repository else ""
         side_folders.delete_orphans(side_folders.CACHES)  # one of this name may have been deleted by hand

@@ -16,7 +16,7 @@ from sot_tui.agents import arguments, catalog
 from sot_tui.base import config, json_file, paths, text_encoding
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import Row
-from sot_tui.fleet.stored_terminals import read_stored_terminal_ids
+from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -104,7 +104,7 @@ def main(argv: list[str]) -> int:
 
 
 def _free_disk_space(args: options.ParsedArgs) -> int:
-    from sot_tui.verbs.worktree.freeing import free_disk_space  # noqa: PLC0415  (only needed for --caches)
+    from sot_tui.verbs.shared.disk_space import free_disk_space  # noqa: PLC0415  (only needed for --caches)
 
     if args.positionals or args.has_option("--discard", "--ignored"):
         return report_usage_error(USAGE, f"{_PREFIX} --caches takes no name, and no other option than --dry-run")

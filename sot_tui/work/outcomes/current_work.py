@@ -6,7 +6,7 @@ import os
 import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git
+from sot_tui.work import git, tree_edits
 from sot_tui.work.branches import landed, stacked
 from sot_tui.work.merges import uncommitted
 from sot_tui.work.timed_process import GitReader
@@ -14,6 +14,7 @@ from sot_tui.work.timed_process import GitReader
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.work.checkout import Checkout
 
 _LOGGED_COMMIT = re.compile(r"/(\d+)\0\n((?:[^/\0][^\0]*\0)*)")
@@ -32,8 +33,14 @@ class CurrentWork(NamedTuple):
     """When each file with unmerged work was changed."""
 
 
-def read_current_work(checkout: Checkout, *, is_ours: bool, checked_commit: str | None, now: float) -> CurrentWork:
-    """Read a worktree. In one that is not ours, only a check makes a snapshot. Raises SotError or OSError."""
+def read_current_work(
+    checkout: Checkout, *, is_ours: bool, checked_commit: str | None, now: float, earlier: TaskRecord | None = None
+) -> CurrentWork:
+    """Read a worktree. In one that is not ours, only a check makes a snapshot. Raises SotError or OSError.
+
+    `earlier` is its record, if no turn has ended since. The user may then be in the middle of deleting the folder, so
+    the files that have merely vanished still count.
+    """
     top = checkout.top
     # A name that ends with a slash is another repository, whose files git cannot store in this one.
     names = [name for name in uncommitted.read_uncommitted_files(top).names if not name.endswith("/")]
@@ -42,9 +49,10 @@ def read_current_work(checkout: Checkout, *, is_ours: bool, checked_commit: str 
     if commit is None:
         return CurrentWork(None, None, is_unmerged=True, files=files)
     tree = git.read_output(top, "rev-parse", f"{commit}^{{tree}}")
-    if names and is_ours:
+    if is_ours:
         head_tree = tree
-        tree = uncommitted.write_tree(top, names)
+        tree = uncommitted.write_tree(top, names) if names else tree
+        tree = _add_vanished_files(checkout, tree, earlier) if earlier else tree
         commit = commit if tree == head_tree else stacked.create_snapshot(top, commit, tree)
     if not checkout.base:
         return CurrentWork(commit, tree, is_unmerged=True, files=files)
@@ -55,6 +63,20 @@ def read_current_work(checkout: Checkout, *, is_ours: bool, checked_commit: str 
     committed = comparison.unmerged[:-1] if is_snapshot else comparison.unmerged
     files = list_committed_files(top, committed[-landed.MAX_COMPARED_COMMITS :]) | files
     return CurrentWork(commit, tree, bool(comparison.unmerged), files)
+
+
+def _add_vanished_files(checkout: Checkout, tree: str, earlier: TaskRecord) -> str:
+    """Return `tree` with the files of the recorded work that it lacks. A new commit takes that work's place."""
+    reader = GitReader(checkout.top)
+    is_same_head = earlier.head == checkout.head
+    source = earlier.commit if earlier.commit and is_same_head else checkout.head
+    fields = reader.read_output_text("diff-tree", "-r", "-z", "--diff-filter=D", source, tree, "--").split("\0")[:-1]
+    vanished = {}
+    for entry, name in zip(fields[::2], fields[1::2], strict=True):
+        mode, _, blob, *_ = entry.removeprefix(":").split()  # `:OLD_MODE NEW_MODE OLD_ID NEW_ID D`
+        if not os.path.lexists(f"{checkout.top}/{name}"):  # otherwise it is ignored now, or has become a folder
+            vanished[name] = f"{mode} {'commit' if mode == '160000' else 'blob'} {blob}"
+    return tree_edits.replace_files_in_tree(reader, tree, vanished) if vanished else tree
 
 
 def list_committed_files(folder: str, commits: Sequence[str]) -> dict[str, float]:

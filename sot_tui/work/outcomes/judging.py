@@ -77,7 +77,7 @@ def _settle_without_folder(common: str, record: TaskRecord, arrival: WorkArrival
         if editor.records.by_id.get(record.id) != record:
             return  # whoever has changed it knew more
         if has_landed:
-            recording.close_record(editor, recording.mark_as_landed(record, arrival)._replace(seen_at=time.time()))
+            recording.close_record(editor, recording.mark_as_landed(record, arrival))
         else:
             editor.save(record._replace(outcome=Outcome.REMOVED, changed_at=time.time()))
 

@@ -89,6 +89,7 @@ class _WorktreeRecord:
         label = self._label
         records = self._editor.records
         record = record._replace(folder=records.to_stored_folder(checkout.top), seen_at=self._now)
+        record = record._replace(turn=label.finished_at or record.turn)
         if record.outcome in _FINAL and record.task_id:
             return record
         # A list's line and its title belong to the first work that lands. What follows in that folder is another task.
@@ -107,18 +108,20 @@ class _WorktreeRecord:
             origin=self._origin,
         )
 
-    def read_work(self) -> CurrentWork:
+    def read_work(self, earlier: TaskRecord | None = None) -> CurrentWork:
         return read_current_work(
             self._checkout,
             is_ours=self._origin is not None,
             checked_commit=self._label.checked_commit,
             now=self._label.finished_at or self._now,
+            earlier=earlier,
         )
 
-    def update(self) -> None:
+    def update(self, *, is_known_whole: bool) -> None:
         """Bring the record up to date with the worktree's files."""
-        work = self.read_work()
         record = self.record
+        is_new_turn = record is None or self._label.finished_at not in {None, record.turn}
+        work = self.read_work(None if is_new_turn or is_known_whole else record)
         if record and record.outcome not in _FINAL:
             record = self._close_if_merged(self.describe(record), work)
         if work.is_unmerged:
@@ -195,10 +198,13 @@ def record_start(folder: str, label: TaskLabel) -> None:
         editor.save(worktree.describe(worktree.record or worktree.start_record()))
 
 
-def record_work(folder: str, label: TaskLabel = NO_LABEL) -> None:
-    """Keep the work in a linked worktree under a ref, and record whether it is open, rejected or merged."""
+def record_work(folder: str, label: TaskLabel = NO_LABEL, *, is_known_whole: bool = False) -> None:
+    """Keep the work in a linked worktree under a ref, and record whether it is open, rejected or merged.
+
+    A file that has vanished counts as deleted only after a turn, or if the caller knows that the folder is whole.
+    """
     with _open_worktree(folder, label) as (_, worktree):
-        worktree.update()
+        worktree.update(is_known_whole=is_known_whole)
 
 
 class Landing(NamedTuple):
@@ -295,7 +301,7 @@ def record_return(common: str, folder: str) -> None:
     record = read_task_records(common).find_in_folder(folder)
     if record and record.worktree:
         write_folder_id(git.find_git_folder(folder), record.worktree)
-    record_work(folder)
+    record_work(folder, is_known_whole=True)
 
 
 def record_undo(common: str, folder: str, *, is_recreated: bool) -> None:

@@ -57,10 +57,9 @@ class _WorktreeIdentity(NamedTuple):
         """Return whether the worktree is known to have been removed. False if it is only unreadable or unmounted."""
         if not self.marker:
             return True
-        if self.worktree_id and self.worktree_id == read_folder_id(os.path.dirname(self.marker)):
-            return False
         try:
-            return str(os.stat(self.marker).st_mtime_ns) != self.modified_ns
+            has_same_id = bool(self.worktree_id) and self.worktree_id == read_folder_id(os.path.dirname(self.marker))
+            return str(os.stat(self.marker).st_mtime_ns) != self.modified_ns and not has_same_id
         except FileNotFoundError:
             repository, is_linked, _ = self.marker.rpartition("/worktrees/")
             is_pruned = self.marker.endswith("/commondir") and bool(is_linked) and os.path.isdir(repository)
