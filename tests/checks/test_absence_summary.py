@@ -1,13 +1,14 @@
 """The summary of an absence: its period, the tasks that were merged, and how each task is counted."""
 
 import asyncio
+import os
 
 import pytest
 
 from sot_tui.agents.report import IDLE
-from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck
-from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.base.git.folder_ids import make_id
+from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records
 from sot_tui.engine.checks.absence import AbsenceTracker
 from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
@@ -19,7 +20,6 @@ from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.values import Absence, Fleet
-from sot_tui.work.merges import records
 from tests.planned.stand_ins import (
     AGENT,
     EXITED,
@@ -33,7 +33,6 @@ from tests.planned.stand_ins import (
     engine,
     make_fleet,
     make_queue,
-    record_merge,
 )
 from tests.support.simulated_engine import settle
 
@@ -66,22 +65,27 @@ async def test_absence_survives_a_restart_and_is_not_replaced_by_a_minute_in_whi
         await cancel_and_wait(service)
 
 
+def record_tasks(engine, *changes):
+    """Record tasks that we have landed from the agent's folder, with these changes. Return the repository."""
+    repository = os.path.realpath(engine.core.environ["XDG_STATE_HOME"])
+    os.makedirs(repository, exist_ok=True)
+    with edit_task_records(repository) as editor:
+        folder = editor.records.to_stored_folder(FOLDER)
+        landed = TaskRecord("", Outcome.LANDED, NOW, folder, result="c2" * 20, is_own_landing=True)
+        editor.save(*(landed._replace(id=make_id(), **change) for change in changes))
+    return repository
+
+
+OPEN = {"outcome": Outcome.OPEN, "result": None, "is_own_landing": False}
+
+
 @pytest.mark.parametrize(
-    ("merge", "is_gone", "is_counted"),
-    [
-        ({}, True, True),
-        ({}, False, False),
-        ({"folder": "/src/other"}, True, False),
-        ({"at": format_timestamp(FINISHED - 60)}, True, False),
-        ({"at": format_timestamp(FINISHED - 600), "turn": TurnMark(1, FINISHED)}, True, True),  # the clock was set back
-        ({"new": "undone"}, True, False),
-    ],
+    ("tasks", "is_gone", "is_counted"),
+    [([{}], True, True), ([{}], False, False), ([{"folder": "../other"}], True, False), ([{}, OPEN], True, False)],
 )
-async def test_removed_task_counts_as_merged_only_if_its_last_turn_was(engine, monkeypatch, merge, is_gone, is_counted):
-    monkeypatch.setattr(records, "is_merge_in_target_branch", lambda _, record: record.new == "c2")
-    repository = engine.core.environ["XDG_STATE_HOME"]
+async def test_removed_task_counts_as_merged_only_if_its_latest_work_was(engine, tasks, is_gone, is_counted):
+    repository = record_tasks(engine, *tasks)
     tracker = MergedTaskTracker(engine.core)
-    record_merge(engine.core.home, repository, **{"folder": FOLDER, "at": format_timestamp(NOW), "new": "c2"} | merge)
     engine.show(check={"repository": repository})
     await tracker.update()
     if is_gone:
@@ -90,11 +94,9 @@ async def test_removed_task_counts_as_merged_only_if_its_last_turn_was(engine, m
     assert list(engine.core.fleet.merged_tasks) == [AGENT] * is_counted
 
 
-async def test_merged_task_keeps_its_conversation_although_its_agent_ends_before_it_is_removed(engine, monkeypatch):
-    monkeypatch.setattr(records, "is_merge_in_target_branch", lambda *_: True)
-    repository = engine.core.environ["XDG_STATE_HOME"]
+async def test_merged_task_keeps_its_conversation_although_its_agent_ends_before_it_is_removed(engine):
+    repository = record_tasks(engine, {})
     tracker = MergedTaskTracker(engine.core)
-    record_merge(engine.core.home, repository, folder=FOLDER, at=format_timestamp(NOW), new="c2")
     for changes in (
         {"session": {"account": "/home/me/.claude-work"}},
         {"session": None},

@@ -144,7 +144,7 @@ def test_finished_work_whose_id_could_pass_for_an_option_is_not_listed(home):
 @pytest.mark.guard
 def test_turn_is_called_merged_only_when_its_files_are(tmp_path):
     def read_states(folder, *names):
-        history = BranchMergeHistory(CommHome("/none"), str(folder), "wt/tax", 1e9)
+        history = BranchMergeHistory(str(folder), "wt/tax", 1e9)
         # The turn ends before any commit, so it has no file but the one named.
         return [history.get_turn_files_and_merge_status((name,), 1, 2)[1] for name in names]
 
@@ -164,5 +164,5 @@ def test_turn_is_called_merged_only_when_its_files_are(tmp_path):
     git(main, "reset", "-q", "--hard", "HEAD~")
     assert read_states(tree, "other.py") == [NOT_MERGED]
     (main / ".git/index").write_text("damaged")
-    unreadable = BranchMergeHistory(CommHome("/none"), str(main), "main", 1e9)
+    unreadable = BranchMergeHistory(str(main), "main", 1e9)
     assert unreadable.get_turn_files_and_merge_status((), 1, 2) == ((), UNKNOWN)

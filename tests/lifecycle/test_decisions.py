@@ -17,7 +17,6 @@ from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.lifecycle import commands, versions
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
-from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.turns.turn_numbers import number_turns
@@ -208,8 +207,6 @@ async def test_rejected_task_needs_nobody_holds_its_follower_and_can_be_reopened
     )
     verdict = judge_follower(fleet, StartCondition(AFTER, 0, "tax"), task.agent, now)
     assert (verdict.obstacle, verdict.needs_user) == ("tax was rejected", True)
-    earlier = EarlierTasks(task.core.home, str(task.folder), task.engine.on_disk, fleet.decisions)
-    assert earlier.find("tax").state == "rejected"
     await task.engine.core.handle(ReopenTask(AGENT))
     assert task.phase is Phase.TO_REVIEW
 
@@ -224,10 +221,12 @@ async def test_new_engine_knows_a_rejection_before_it_has_checked_the_terminals(
     assert task.phase is Phase.REJECTED
 
 
-async def test_rejection_ends_with_the_next_turn(task):
+async def test_rejection_outlasts_a_turn_unless_that_changes_the_files(task):
     await task.start_service()
     await task.engine.core.handle(RejectTask(AGENT))
     await task.take_turn()
+    assert task.phase is Phase.REJECTED
+    await task.take_turn("better")
     assert (task.phase, task.core.fleet.decisions) == (Phase.TO_REVIEW, {})
 
 

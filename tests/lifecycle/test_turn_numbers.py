@@ -99,7 +99,7 @@ def test_lost_count_neither_ends_a_rejection_nor_hides_the_next_turn():
     mark = TurnMark(40, FINISHED)
     rejected = {"decisions": {"task:tax": Decision(rejected_version="v", version="v", turn=mark, read_turn=mark)}}
     assert find_cause(play(rejected)) is Cause.REJECTED
-    assert find_cause(play(rejected, rejected | SECOND_TURN)) is Cause.PASSED
+    assert find_cause(play(rejected, rejected | SECOND_TURN)) is Cause.CHECK  # until its files are read
 
 
 def make_landing(cause, at):

@@ -4,7 +4,6 @@ import subprocess
 
 import pytest
 
-from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history.merge_status import BranchMergeHistory
 from tests.merges.project import LONG_AGO
 from tests.support.machine import AgentInRow
@@ -43,11 +42,11 @@ def test_discarded_committed_staged_and_untracked_work_can_all_be_restored(proje
     assert project.tip("main") == main
     assert "refs/sot-tui/merged" not in project.refs()
     project.git("gc", "--quiet", "--prune=now")
-    history = BranchMergeHistory(get_current_comm_home(), str(tree), "wt/a", 0)
+    history = BranchMergeHistory(str(tree), "wt/a", 0)
     assert history.get_turn_files_and_merge_status((), 0, 0) == ((), "not merged")
     assert restore(project, output) == ([" M a", "?? new/file"], {"a": "edited\n", "new/file": "untracked\n"})
     assert project.tip("wt/a") == tip
-    assert "no worktree named a was discarded" in project.run("worktree-new", "a", "--restore", code=1)[1]
+    assert "no worktree named a was deleted or discarded" in project.run("worktree-new", "a", "--restore", code=1)[1]
     staged = project.git("for-each-ref", "--format=%(refname)", "refs/sot-tui/reflog").strip()
     assert project.git("show", f"{staged}:a") == "staged\n"
 

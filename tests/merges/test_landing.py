@@ -1,6 +1,7 @@
 """Several branches land together, from the command and from the engine's queue."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -10,6 +11,7 @@ import pytest
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history.merge_status import MERGED, NOT_MERGED, BranchMergeHistory
+from sot_tui.history.recorded_status import RecordedTurns
 from sot_tui.work import changes, new_worktree
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from sot_tui.work.merges import landing, passed_trees, planning
@@ -360,8 +362,9 @@ def test_finished_work_of_every_task_of_a_landing_counts_as_merged_until_it_is_u
     trees = {name: project.agent(name, {name: "x"}) for name in "ab"}
 
     def read_status(name):
-        history = BranchMergeHistory(get_current_comm_home(), str(trees[name]), f"wt/{name}", 1e9)
-        return history.get_turn_files_and_merge_status((name,), 0, 0)[1]
+        settled = RecordedTurns(os.environ).find_status(str(trees[name]), (name,), 0, 0)
+        history = BranchMergeHistory(str(trees[name]), f"wt/{name}", 1e9)
+        return settled.state if settled else history.get_turn_files_and_merge_status((name,), 0, 0)[1]
 
     land(project, "ab", method)
     assert not trees["a"].exists()

@@ -1,6 +1,7 @@
 """Work that a task waits for counts as merged only if all of it is in its base, also after its worktree is gone."""
 
 import os
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -28,13 +29,14 @@ def shop(tmp_path, comm_home, monkeypatch):
     )
 
 
-def test_no_commit_represents_work_that_is_partly_uncommitted_or_absent(shop):
-    reader = shop.follow()
-    assert reader.read(0, "").commit == ""
+def test_removed_work_that_was_partly_uncommitted_is_not_merged_by_an_earlier_commit(shop):
     commit(shop.tree, {"tax.py": "1\n"})
-    assert reader.read(0, "").commit == git(shop.tree, "rev-parse", "HEAD")
     (shop.tree / "tax.py").write_text("22\n")
-    assert reader.read(1, "").commit == ""
+    shop.follow().read(0, "")
+    git(shop.main, "merge", "-q", "wt/tax")
+    git(shop.main, "worktree", "remove", "--force", str(shop.tree))
+    git(shop.main, "branch", "-d", "wt/tax")
+    assert not shop.follow().read(0, "").is_merged
 
 
 def test_removed_work_is_not_merged_by_the_merge_of_another_branch_or_of_an_earlier_namesake(shop):
@@ -55,7 +57,7 @@ def test_removed_work_is_merged_once_the_last_commit_of_its_branch_is(shop):
     git(shop.main, "worktree", "remove", str(shop.tree))
     assert not shop.follow().read(0, "").is_merged
     git(shop.main, "merge", "-q", "wt/tax")
-    assert [shop.follow(since).read(0, "").is_merged for since in (NOW, NOW + 60)] == [True, False]
+    assert [shop.follow(since).read(0, "").is_merged for since in (NOW, time.time() + 60)] == [True, False]
 
 
 def test_fetch_finds_pushed_work_that_was_merged_on_the_server(shop, monkeypatch):
@@ -73,7 +75,6 @@ def test_work_is_unreadable_if_git_cannot_list_its_files(shop):
         shop.follow().read(0, "")
 
 
-def test_awaited_work_with_an_unknown_base_is_reported_only_as_gone(tmp_path):
+def test_awaited_work_without_a_record_is_reported_only_as_gone(tmp_path):
     reader = AwaitedWorkReader(get_current_comm_home(), os.environ, f"{tmp_path}/tax", 0)
-    reader._load = lambda: {f"{tmp_path}/tax": AwaitedWork(str(tmp_path), "wt/tax", commit="1" * 40)}
     assert reader.read(0, "") == AwaitedWork(is_gone=True)

@@ -70,8 +70,10 @@ def test_merge_counts_wherever_it_was_made_and_a_discard_needs_the_user(night, m
             git(night.project, "branch", "-D", "wt/a")
         machine.start()
     if place == "nowhere":
+        night.wait_for(b="held: shop/a has lost its folder")
+        machine.run("worktree-clean", "--discard", "a", cwd=night.project)
         night.wait_for(b="held: shop/a was removed, and no merge of it was found")
-        assert "held" in [need["kind"] for need in machine.list_json()["needs_you"]]
+        until(lambda: "held" in [need["kind"] for need in machine.list_json()["needs_you"]])
     else:
         night.wait_for(b="passed")
         assert (night.tree("b") / "b").read_text() == "work\n"

@@ -8,7 +8,6 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents import catalog
-from sot_tui.base.clock import format_timestamp
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.comm.home import get_current_comm_home
@@ -16,12 +15,10 @@ from sot_tui.engine.client import ChangeTask, PlanTasks
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.planned import agent_choice, commands, obstacles
 from sot_tui.engine.planned.agent_choice import AgentChoice
-from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.fleet.planned import values
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN
-from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
 from sot_tui.fleet.planned.task_list import ListedTask, TaskList
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus, ServiceFailure
 from sot_tui.setup import services
@@ -33,7 +30,6 @@ from tests.planned.stand_ins import (
     git,
     make_repository,
     make_task,
-    record_merge,
 )
 
 __all__ = ["engine"]
@@ -196,26 +192,6 @@ def test_files_are_attached_only_from_the_project_and_only_if_they_can_be_copied
     with pytest.raises(RefusedError, match="too large"):
         LackingFiles(str(shop), "", [task]).attach(task, SimpleNamespace(add_file=add_file, require_copies=refuse))
     assert added == [f"{shop}/notes.md"]
-
-
-def test_earlier_task_counts_as_done_only_by_its_own_merge_or_worktree(engine, shop, tmp_path):
-    def find(*later, **changes):
-        contents = TaskFileContents((), finished=(stored._replace(**changes), *later))
-        earlier = EarlierTasks(engine.core.home, str(shop), contents, ()).find("key")
-        return earlier and earlier.state
-
-    folder = tmp_path / "tax"
-    merged = git(shop, "rev-parse", "HEAD")
-    stored = StoredTask(make_task(project=str(shop), folder=str(folder), base="main", planned_at=NOW), keys=("key",))
-    own = {"folder": str(folder), "at": format_timestamp(NOW), "new": merged}
-    for other in ({"folder": "/other"}, {"at": format_timestamp(NOW - 60)}, {"new": "1" * 40}):
-        record_merge(engine.core.home, shop / ".git", **own | other)
-    assert (find(), find(commit=merged)) == (None, "merged")
-    folder.mkdir()
-    assert (find(), find(stored._replace(keys=("later",)))) == ("started", None)
-    assert find(task=stored.task._replace(project=f"{shop}/api")) is None
-    record_merge(engine.core.home, shop / ".git", **own)
-    assert find() == "merged"
 
 
 RECIPE = ProjectRecipe(check="make test")

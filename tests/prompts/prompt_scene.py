@@ -76,6 +76,7 @@ class Terminals(KnowsBuiltInAgents):
     def __init__(self):
         self.by_id = {"api": Row("api", "api", "api", "/", 1, "claude", phase=TerminalPhase.READY, run="first")}
         self.has_finished_startup_checks = True
+        self.hidden_ids = set()
 
     def find_terminal(self, row):
         return self.by_id.get(row)

@@ -39,6 +39,8 @@ def test_replacement_worktree_does_not_inherit_the_review(store, marker):
     store.save_comment(MINE._replace(id="2", sent="prompt"))
     assert (store.count_unsent_comments(), list_reviews_of_removed_worktrees(os.environ)) == (1, [])
     os.utime(marker, (1, 1))
+    assert store.count_unsent_comments() == 1, "a backup has changed only the time"
+    marker.with_name("sot-tui-id").unlink()
     store.set_viewed_mark("a", viewed=True)
     assert (store.count_unsent_comments(), len(list_reviews_of_removed_worktrees(os.environ))) == (0, 1)
 

@@ -174,7 +174,7 @@ def test_restore_after_a_discard_brings_back_commits_and_uncommitted_files(tree)
         head, "later", "x"
     ]  # fmt: skip
     assert "staged" in tree.sh(f"for commit in {' '.join(tree.list_saved_commits())}; do git show $commit:one; done")
-    with pytest.raises(RefusedError, match="no worktree named a was discarded"):
+    with pytest.raises(RefusedError, match="no worktree named a was deleted or discarded"):
         discard_worktree.restore_worktree(tree.main, "a", "")
 
 

@@ -18,7 +18,7 @@ from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck,
 from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.base.git.turn_mark import TurnMark
-from sot_tui.fleet.lifecycle.records import StartedTask
+from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
@@ -225,6 +225,8 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     format_warnings=mapping(st.builds(FormatWarning, TEXT, st.booleans())),
     reviewed_stops=st.none() | st.tuples(TEXT),
     shell_landings=st.tuples(TEXT),
+    hidden_rows=st.tuples(TEXT),
+    missing_folders=mapping(st.builds(MissingFolder, st.booleans(), st.booleans(), st.none())),
     keeps_decisions=st.booleans(),
     allowed_request_ids=st.tuples(TEXT),
     absence=st.builds(Absence, TIME, TIME),

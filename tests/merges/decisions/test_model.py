@@ -1,33 +1,57 @@
 """Random chains, decisions, late edits and landings on real git, with a colleague who changes the request's branch.
 
+The user also uses git: they delete folders, merge by hand, rename the project and its branch, and collect garbage.
+
 Every line that anyone writes is unique, so the checker needs only the files of the target and of that branch:
 
 * no line arrives that the user has not accepted, or whose task is rejected;
 * no line of the colleague's is lost;
-* a task counts as landed, or loses its worktree, only if the target has all its lines;
+* a task counts as landed, or loses its worktree to us, only if the target has all its lines;
+* no line of a finished turn is lost, and a new plan leaves out every task that has landed;
 * in the end, all work that is not rejected can be landed.
 """
 
 import os
 import random
 import re
+import shutil
+import time
 from dataclasses import dataclass, field
 
 import pytest
 
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.disk import Disk
+from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.daemon.moving import rewrite_paths_after_folder_move
+from sot_tui.fleet.agent_keys import make_unplanned_task_id
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work.merges.context import MergeContext
 from sot_tui.work.pulls.combined import following
-from tests.merges.decisions.people import Colleague, read_phases, start_task
+from tests.merges.decisions.people import Colleague, read_phases
+from tests.merges.project import LONG_AGO
 from tests.merges.queue_driver import wait_for_batch
+from tests.outcomes.history import list_turn_refs, plan_task, read_plan
 from tests.pulls.local_github import git
+from tests.support.polling import until
 
 NAMES = "abcde"
 SHARED = "".join(f"start of {name}\nend of {name}\nafter {name}\n" for name in NAMES)
 METHODS = ("merge", "squash", "rebase")
-LOCAL_STEPS = {"accept": 2, "reject": 2, "edit": 3, "move": 1, "land": 4}
-REQUEST_STEPS = LOCAL_STEPS | {"land": 6, "change_branch": 5, "end_request": 2}
+STEPS = {
+    "accept": 2,
+    "reject": 2,
+    "edit": 3,
+    "take_turn": 1,
+    "move": 1,
+    "land": 4,
+    "delete_folder": 3,
+    "rename": 1,
+    "collect": 2,
+}
+LOCAL_STEPS = STEPS | {"merge_by_hand": 3, "rename_target": 1}
+REQUEST_STEPS = STEPS | {"land": 6, "change_branch": 5, "end_request": 2}
 
 
 @dataclass(eq=False)
@@ -36,8 +60,12 @@ class Task:
     below: list["Task"]
     """The tasks whose work it has, nearest first."""
     lines: set = field(default_factory=set)
+    kept: set = field(default_factory=set)
+    """The lines that it had at the end of its last turn."""
     seen: set = field(default_factory=set)
     decision: str | None = None
+    is_deleted: bool = False
+    """The user has deleted its folder, and not yet brought it back."""
 
 
 class World:
@@ -55,20 +83,23 @@ class World:
         self.colleagues_lines = set()
         self.is_branch_edited = False
         self.in_request = []
+        self.turns = 0
         for name in NAMES[: self.dice.randint(3, 5)]:
             self.start(name)
 
     @property
     def open_tasks(self):
-        return [task for task in self.tasks if self.project.tree(task.name).exists()]
+        return [task for task in self.tasks if task.is_deleted or self.project.tree(task.name).exists()]
 
     def play(self):
         steps = REQUEST_STEPS if self.colleague else LOCAL_STEPS
-        for step in self.dice.choices(list(steps), list(steps.values()), k=12 if self.colleague else 8):
+        for step in self.dice.choices(list(steps), list(steps.values()), k=16 if self.colleague else 12):
             undelivered = self.list_undelivered()
             if undelivered:
                 task = self.dice.choice(undelivered)
                 self.log.append(f"{step} {task.name}")
+                if step not in {"rename", "rename_target", "collect", "delete_folder"}:
+                    self.restore_folders()
                 getattr(self, step)(task)
 
     def list_undelivered(self):
@@ -82,8 +113,8 @@ class World:
         task = Task(name, [parent, *parent.below] if parent else [])
         self.log.append(f"start {name} after {parent and parent.name}")
         self.tasks.append(task)
-        start_task(self.project, name, parent and parent.name)
-        self.edit(task)
+        plan_task(self.project, name, parent and parent.name)
+        self.take_turn(task)
         if self.dice.random() < 0.8:
             self.accept(task)
 
@@ -102,6 +133,18 @@ class World:
             self.project.git("add", "--all", at=folder)
             self.project.git("commit", "-qm", line, at=folder)
         self.log.append(f"  {list(files)}, committed: {commits}")
+
+    def take_turn(self, task):
+        """Unlike a late edit, a turn that changes the files ends the user's decision. The engine keeps its work."""
+        self.edit(task)
+        self.turns += 1
+        self.project.register_agent(task.name, state="done", status_at=format_timestamp(time.time() - 999 + self.turns))
+        until(lambda: task.lines <= self.read_kept_lines())
+        task_id = make_unplanned_task_id(str(self.project.tree(task.name)))
+        until(lambda: task_id not in read_decisions(Disk(), os.environ))
+        self.project.register_agent(task.name, last_seen=LONG_AGO)
+        task.kept = set(task.lines)
+        task.decision = None
 
     # -- the user ------------------------------------------------------------------------------------------------------
 
@@ -125,7 +168,7 @@ class World:
         for moved in (task, *task.below):
             if moved not in rejected:
                 moved.below = [other for other in moved.below if other not in rejected]
-        present = set(re.findall(r"line-\S+", git(self.project.tree(task.name), "grep", "-h", "--untracked", "")))
+        present = self.read_folder(task)
         assert task.lines <= present
         assert all(present.isdisjoint(other.lines) for other in rejected)
 
@@ -140,7 +183,7 @@ class World:
     def land_tasks(self, chosen):
         names = [task.name for task in chosen]
         has_whole_chains = all(other in chosen for task in chosen for other in task.below)
-        may_omit_target = self.target == "main" and has_whole_chains and not self.in_request
+        may_omit_target = self.target != "develop" and has_whole_chains and not self.in_request
         into = "" if may_omit_target and self.dice.random() < 0.7 else self.target
         method = "pr" if self.colleague else self.dice.choice(METHODS)
         before = self.read_request()
@@ -171,6 +214,71 @@ class World:
             batch = os.urandom(4).hex()
             assert self.machine.run_engine_command("queue_merges", batch=batch, requests=requests)["good"]
             self.log += [merge["text"] for merge in wait_for_batch(self.machine, batch).values()]
+
+    # -- the user, with git --------------------------------------------------------------------------------------------
+
+    def delete_folder(self, task):
+        if task.is_deleted or task in self.in_request or task.kept != task.lines:
+            return
+        shutil.rmtree(self.project.tree(task.name))
+        task.is_deleted = True
+        if self.dice.random() < 0.5:
+            self.log.append("  pruned")
+            self.project.git("worktree", "prune")
+        if self.dice.random() < 0.5:
+            self.collect(task)
+        expected = {"rejected" if task.decision == "rejected" else "needs_you"}
+        until(lambda: read_phases(self.project)[task.name] in expected, lambda: read_phases(self.project))
+        self.check()
+
+    def restore_folders(self):
+        for task in self.tasks:
+            if task.is_deleted:
+                self.log.append(f"  restore {task.name}")
+                self.project.run("worktree-new", task.name, "--restore")
+                task.is_deleted = False
+                assert task.lines <= self.read_folder(task)
+
+    def merge_by_hand(self, task):
+        """Merge a task that the user has accepted as it is, and that builds on nothing unmerged."""
+        arrived = self.read_lines(self.target)
+        if task.decision != "accepted" or task.seen != task.lines or self.read_folder(task) - arrived != task.lines:
+            return
+        folder = self.project.tree(task.name)
+        has_followers = any(task in other.below for other in self.open_tasks)
+        if self.target != self.project.git("branch", "--show-current").strip() or has_followers or task.below:
+            return
+        self.project.git("add", "--all", at=folder)
+        self.project.git("commit", "-qm", "By hand", "--allow-empty", at=folder)
+        how = self.dice.choice(["--no-ff", "--squash"])
+        self.log.append(f"  {how}")
+        self.project.git("merge", "-q", "--no-commit", how, f"wt/{task.name}")
+        self.project.git("commit", "-qm", "Merged by hand")
+        if self.dice.random() < 0.7:
+            self.project.git("worktree", "remove", "--force", str(folder))
+            self.project.git("branch", "-D", f"wt/{task.name}")
+            until(lambda: read_phases(self.project)[task.name] == "landed", lambda: read_phases(self.project))
+        self.check()
+
+    def rename(self, _):
+        self.machine.stop()
+        box = self.project.box
+        old = box.work
+        box.work = old.rename(old.with_name(f"{old.name}x"))
+        box.env["PWD"] = str(box.work)
+        rewrite_paths_after_folder_move(get_current_comm_home(), os.environ, str(old), str(box.work))
+        self.machine.start()
+        self.check()
+
+    def rename_target(self, _):
+        if self.target == "main":
+            self.target = "trunk"
+            self.project.git("branch", "-m", "main", self.target)
+            self.check()
+
+    def collect(self, _):
+        self.project.git("gc", "-q", "--prune=now")
+        self.check()
 
     # -- the colleague -------------------------------------------------------------------------------------------------
 
@@ -232,6 +340,13 @@ class World:
         repository = self.colleague.remote if self.colleague else self.project.work
         return set(re.findall(r"(?m)^(?:line|theirs)-\S+", git(repository, "grep", "-h", "", branch)))
 
+    def read_folder(self, task):
+        return set(re.findall(r"line-\S+", git(self.project.tree(task.name), "grep", "-h", "--untracked", "")))
+
+    def read_kept_lines(self):
+        commits = list_turn_refs(self.project)
+        return set(re.findall(r"line-\S+", self.project.git("grep", "-h", "", *commits))) if commits else set()
+
     def read_request(self):
         branch = self.colleague and self.colleague.branch
         return self.read_lines(branch) if branch else set()
@@ -249,9 +364,15 @@ class World:
         for task in self.tasks:
             if task not in self.open_tasks or phases.get(task.name) == "landed":
                 assert task.lines <= arrived, "a task counts as landed, and the target lacks it"
+            assert task.kept <= arrived | self.read_kept_lines(), "a line of a finished turn has no ref"
+            state = read_plan(self.project, task.name)
+            assert state, "a task would be planned again"
+            assert state == "merged" or task in self.open_tasks, "a landed task is not known as such"
+            assert state != "merged" or task.lines & arrived, "a task is recorded as landed, and the target lacks it"
 
     def land_the_rest(self):
         self.log.append("the rest")
+        self.restore_folders()
         self.end_request(None, is_faithful=True)
         wanted = [task for task in self.list_undelivered() if task.decision != "rejected"]
         for task in wanted:
@@ -265,7 +386,7 @@ class World:
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(4, 300))]
+    "seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(6, 300))]
 )
 @pytest.mark.timeout(900)
 def test_exactly_the_accepted_lines_land_and_no_line_of_a_colleague_is_lost(project, machine, user, tmp_path, seed):

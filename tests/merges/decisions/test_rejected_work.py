@@ -7,6 +7,7 @@ import pytest
 
 from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
 from tests.merges.project import land_in_process, plan_task
+from tests.support.polling import until
 
 CHANGELOG = "# Changelog\n\n## Unreleased\n\n- Old\n"
 
@@ -25,6 +26,7 @@ def test_no_target_or_method_lands_rejected_work(project, user):
     start_chain(project, "ab")
     project.agent("other")
     user.reject("a")
+    until(lambda: "refs/sot-tui/turns" in project.refs())
     before = project.refs()
 
     for options in (["--merge"], *([f"--{how}", "--into=main"] for how in ("merge", "squash", "rebase", "together"))):

@@ -13,6 +13,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import SavedDraft
+from sot_tui.engine.daemon.moving import rewrite_paths_after_folder_move
 from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import Row
@@ -21,6 +22,7 @@ from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.values import AgentStateWhenSnoozed
 from sot_tui.notify import settings
 from tests.protocol.identity.test_sockets import findings
+from tests.support.polling import eventually
 from tests.support.screens.real_engine import put_entries
 from tests.terminals.capsule.process import CapsuleRow
 
@@ -69,9 +71,17 @@ async def test_user_is_told_how_to_get_the_rows_back_after_the_host_is_renamed(c
     for host in ("before", "neighbour"):  # the neighbour shares the settings, and its rows have never run here
         TerminalRecordStore(home, os.environ, host).save(Row(f"ws-{host}", "web", "web", "/", 1))
     paths.make_folder(home.disk, paths.row_folder(os.environ, "ws-before"))
-    assert "SOT_SELF_HOST=before" in await told_at_start(home)
-    assert [one["step"] for one in findings("left behind")] == ["export SOT_SELF_HOST=before"]
+    assert "sotd moved before" in await told_at_start(home)
+    assert [one["step"] for one in findings("left behind")] == ["sotd stop; sotd moved before"]
+    assert [one["step"] for one in findings("left behind", SOT_SELF_HOST="other")] == ["export SOT_SELF_HOST=before"]
     assert findings("left behind", SOT_SELF_HOST="before") == []
+
+    Path(home.lock_manager_file_path).write_text(f"local {'1' * 32}\n{'1' * 32}\n")  # it has come with the copy
+    assert "goes on as before" in rewrite_paths_after_folder_move(home, os.environ, "before")
+    async with Engine(home, os.environ) as engine:
+        await eventually(lambda: list(engine.fleet.rows) == ["ws-before"])
+    assert findings("left behind") == []
+    assert "1" * 32 not in Path(home.lock_manager_file_path).read_text()
 
 
 @pytest.mark.parametrize("linked", [False, True])

@@ -45,6 +45,7 @@ class Terminal(KnowsBuiltInAgents):
         monkeypatch.setattr(dialog, "detect_dialog", lambda screen: screen)
         self.rows = [row]
         self.has_finished_startup_checks = True
+        self.hidden_ids = set()
         self._sends_signals = sends_signals
         self.capsules = self.addresses = self
         self.closed = asyncio.Event()
@@ -222,6 +223,7 @@ class StartingManager(Terminal):
 
     async def load_saved_terminals(self):
         self.has_finished_startup_checks = False
+        self.hidden_ids = set()
         self._publish()
 
     async def start_monitoring(self):

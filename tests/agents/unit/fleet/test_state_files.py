@@ -47,7 +47,7 @@ def test_recovery_commands_quote_names_with_shell_characters(scene):
     rename, move, link = (
         command for _, command in former_names.find_data_under_old_host_or_path(home, scene.environ, "box")
     )
-    assert rename == "export SOT_SELF_HOST='a;b'"
+    assert rename == "sotd stop; sotd moved 'a;b'"
     assert shlex.split(move) == ["sotd", "moved", old_home]
     assert link.startswith(f"ln -sfn '{home.path}' ")
 
