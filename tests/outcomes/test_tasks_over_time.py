@@ -9,6 +9,7 @@ import time
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.base.git.known_repositories import remember_repository
 from sot_tui.work.changes import read_git_snapshot
 from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.reviews.values import ReviewComment
@@ -65,6 +66,8 @@ def test_task_whose_folder_is_deleted_says_so_and_one_key_brings_it_back(night, 
     git(night.project, "worktree", "prune")
     git(night.project, "gc", "-q", "--prune=now")
 
+    with pytest.raises(AssertionError, match="The folder of wt/a is gone"):
+        night.machine.run("merge", "--passed", "--yes", cwd=night.project)
     dashboard = open_dashboard(80, 24)
     dashboard.wait_for_text("no folder")
     dashboard.wait_for_text("restore")
@@ -160,6 +163,14 @@ def test_copy_beside_its_original_gets_neither_agents_nor_approvals(night):
         False,
     ]
     assert git(night.tree("a"), "rev-parse", "--git-common-dir").strip() == f"{original}/.git"
+
+    remember_repository(os.environ, f"{night.project}/.git")
+    renamed = night.project.rename(original.with_name("renamed"))
+    assert run_sotd(night, "moved", str(night.project), str(renamed))[0] == 0
+    assert git(night.tree("a"), "rev-parse", "--git-common-dir").strip() == f"{original}/.git"
+    shutil.rmtree(renamed)
+    night.project = original
+    assert read_doctors_steps(night) == []
 
 
 @pytest.mark.parametrize("cause", ["other host", "damaged file"])

@@ -12,7 +12,7 @@ from contextlib import suppress
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
-from sot_tui.base.git.folder_ids import ensure_folder_id, read_folder_id
+from sot_tui.base.git.folder_ids import ensure_folder_id, make_id, read_folder_id, write_folder_id
 from sot_tui.base.git.task_records import read_task_records
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -45,7 +45,12 @@ def remember_repository(environ: Mapping[str, str], common: str, *, moved_from: 
     with file.hold_lock():
         known = read_known_repositories(environ)
         updated = {path: folder_id for path, folder_id in known.items() if path != moved_from}
-        updated[common] = ensure_folder_id(common)
+        own_id = ensure_folder_id(common)
+        has_original = any(folder_id == own_id and os.path.exists(path) for path, folder_id in updated.items())
+        if common not in known and has_original:  # with the same id, deleting the copy would look like a move
+            own_id = make_id()
+            write_folder_id(common, own_id)
+        updated[common] = own_id
         if updated != known:
             _write(file, updated)
 

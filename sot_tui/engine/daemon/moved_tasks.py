@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import paths
-from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.errors import SotError
 from sot_tui.base.git import decision_file, known_repositories
 from sot_tui.base.git.folder_ids import read_folder_id
 from sot_tui.base.git.task_records import edit_task_records, read_task_records
@@ -20,7 +20,6 @@ from sot_tui.base.text import short_hash
 from sot_tui.fleet.agent_keys import make_unplanned_task_id
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.work import git, project, worktrees
-from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.decisions import recording
 from sot_tui.work.working_copy import approval
 
@@ -94,7 +93,7 @@ class MovedTasks:
         self._tasks = read_task_file(home, environ)
         self._known = known_repositories.read_known_repositories(environ)
         # An earlier release has kept no list of repositories.
-        projects = {move.old, *folders, *(paths.split_worktree_path(folder)[1] for folder in folders)}
+        projects = {move.old, *folders} | {main for _, main in map(paths.split_worktree_path, folders)}
         projects |= {stored.task.project for stored in (*self._tasks.tasks, *self._tasks.finished)}
         candidates = {*self._known, *(f"{folder}/.git" for folder in projects)}
         self.repositories = {
@@ -144,28 +143,26 @@ class MovedTasks:
             known_repositories.remember_repository(self._environ, common, moved_from=old_common)
 
     def _repair_worktrees(self, common: str) -> None:
+        """Repair git's links. A copy lists the original's worktrees, and git would take them away from that."""
         folders = [self._move.apply(folder) for folder in worktrees.read_worktree_links(common).values()]
-        present = [folder for folder in folders if os.path.isfile(f"{folder}/.git")]
-        # One that still leads to a repository belongs to that, and git would take it away from there.
-        foreign = (folder for folder in present if os.path.isdir(worktrees.read_gitdir_from_dot_git_file(folder)))
-        if owner := next((f for f in foreign if find_repository_without_git(f) != os.path.realpath(common)), None):
-            raise RefusedError(f"{owner} belongs to another repository, so {os.path.dirname(common)} is a copy")
-        if present:
-            git.read_output(os.path.dirname(common), "worktree", "repair", *present)
+        links = {folder: worktrees.read_gitdir_from_dot_git_file(folder) for folder in folders}
+        present = {folder: self._move.apply(link) for folder, link in links.items() if link}
+        owners = {os.path.realpath(f"{link}/../..") for link in present.values() if os.path.isdir(link)}
+        is_copy = bool(owners - {os.path.realpath(common)})
+        if present and not is_copy:
+            git.read_output(common, "worktree", "repair", *present)
 
     def _update_task_records(self, old_common: str, common: str) -> None:
         if not read_task_records(common).by_id:
             return
         with edit_task_records(common) as editor:
             records = editor.records
-            for_old_place = (record for record in records if not os.path.lexists(records.get_folder(record)))
-            folders = {record.id: os.path.normpath(os.path.join(old_common, record.folder)) for record in for_old_place}
-            editor.save(
-                *(
-                    records.by_id[record_id]._replace(folder=records.to_stored_folder(self._move.apply(folder)))
-                    for record_id, folder in folders.items()
-                )
-            )
+            updated = []
+            for record in records:
+                if not os.path.lexists(records.get_folder(record)):  # otherwise it has kept its relative place
+                    old_folder = os.path.normpath(os.path.join(old_common, record.folder))
+                    updated.append(record._replace(folder=records.to_stored_folder(self._move.apply(old_folder))))
+            editor.save(*updated)
 
     def _carry_approvals(self, old_common: str, common: str) -> None:
         with suppress(SotError):  # the user is then asked again

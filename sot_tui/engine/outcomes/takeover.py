@@ -63,10 +63,8 @@ def take_over_released_stores(
     running = (stored for stored in contents.tasks if stored.stage == RUNNING and stored.task.has_worktree)
     ran = [stored for stored in (*contents.finished, *running) if not stored.trial]
     commons = {project: _find_repository(project) for project in {stored.task.project for stored in ran}}
-    others = (
-        *(task.check.repository for task in fleet.merged_tasks.values()),
-        *(w.repository for w in awaited.values()),
-    )
+    others = {task.check.repository for task in fleet.merged_tasks.values()}
+    others |= {work.repository for work in awaited.values()}
     for common in filter(os.path.isdir, {*commons.values(), *others}):
         with suppress(SotError, OSError):  # the next start tries again
             remember_repository(environ, common)

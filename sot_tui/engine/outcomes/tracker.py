@@ -105,6 +105,8 @@ class OutcomeTracker:
             missing = await core.pool.run(self._update, agents)
             if missing != earlier:
                 core.update_fleet(missing_folders=missing)
+        for folder in missing.keys() - earlier.keys():
+            core.get(CheckService).note_possible_edits(folder)  # its pass no longer holds
         returned = [agent for agent in agents if agent.work_folder in earlier and agent.work_folder not in missing]
         for agent in returned:
             core.get(VersionTracker).read_again(agent.task_id)

@@ -11,6 +11,7 @@ from functools import partial
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.git.commit_body import add_task
+from sot_tui.base.git.task_records import Outcome
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity, spawning, user_check
@@ -55,6 +56,7 @@ from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
+    from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
 
@@ -359,6 +361,7 @@ class _MergeCommand:
         if unfinished:
             noun = "tasks" if len(unfinished) > 1 else "task"
             print_stderr(f"{_PREFIX} left out {len(unfinished)} {noun} whose check has not ended")
+        self._warn_of_lost_folders(common)
         agents = list_passed_tasks(self._fleet, common, now)
         if not agents and (move := describe_move(os.environ, identity.get_working_folder())):
             raise RefusedError(f"{move.sentence}. {move.advice}")
@@ -367,6 +370,11 @@ class _MergeCommand:
         if not agents:
             raise RefusedError("No work in this project is known to have passed. `sot-tui list --json` has the checks")
         return agents
+
+    def _warn_of_lost_folders(self, common: str) -> None:
+        for repository, record in filter(None, map(lost_folders.find_lost_task_in, self._fleet.missing_folders)):
+            if repository == common and record.outcome is Outcome.OPEN:
+                print_stderr(f"{_PREFIX} left out a task. {_describe_lost_folder(record)}")
 
     def _plan_merge(self, agent: AgentView, *, for_request: bool) -> PlannedMerge:
         """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""
@@ -514,10 +522,12 @@ class _MergeCommand:
 def _refuse_if_folder_is_lost(folder: str) -> None:
     if lost := lost_folders.find_lost_task_in(folder):
         _, record = lost
-        command = lost_folders.format_restore_command(record.name)
-        raise RefusedError(
-            f"The folder of {record.branch} is gone, but git has kept its work. To get it back: {command}"
-        )
+        raise RefusedError(_describe_lost_folder(record))
+
+
+def _describe_lost_folder(record: TaskRecord) -> str:
+    command = lost_folders.format_restore_command(record.name)
+    return f"The folder of {record.branch} is gone, but git has kept its work. To get it back: {command}"
 
 
 def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOptions, *, ran_commands: bool) -> str:

@@ -139,7 +139,8 @@ class _WorktreeRecord:
             return record
         arrival = WorkArrival(self._checkout.common, record, self._checkout.base)
         if not work.is_unmerged and arrival.holds_own_branch():
-            record = record._replace(head=self._checkout.head, commit=work.commit, tree=work.tree, files=None)
+            files = record.files if work.tree == record.tree else None  # its last changes were never seen unmerged
+            record = record._replace(head=self._checkout.head, commit=work.commit, tree=work.tree, files=files)
         elif not arrival.holds_recorded_work():
             return record
         record = mark_as_landed(record, arrival)
