@@ -17,7 +17,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
 from sot_tui.history import merge_status, search
 from sot_tui.history.files import parse_transcript_events
-from sot_tui.history.recorded_status import RecordedTurns, TurnStatus
+from sot_tui.history.recorded_status import RecordedTurns
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -77,12 +77,16 @@ def list_finished_turns(
     for turn in sorted(turns.values(), key=lambda turn: -turn.ended):
         if not archive.stopped:
             status = recorded.find_status(turn.hit.folder, turn.files, turn.hit.at, turn.ended)
-            if status is None:
+            if status and status.state is not None:
+                project = status.project
+                changed = status.files
+                state = status.state
+            else:
                 branch = get_branch(turn.hit.folder, turn.branch)
-                changed, state = branch.get_turn_files_and_merge_status(turn.files, turn.hit.at, turn.ended)
-                status = TurnStatus(branch.project, changed, state)
-            key = (turn.ended < today, status.project)
-            keyed_turns.append((key, turn._replace(files=status.files, state=status.state)))
+                edited = status.files if status else turn.files
+                changed, state = branch.get_turn_files_and_merge_status(edited, turn.hit.at, turn.ended)
+                project = branch.project
+            keyed_turns.append(((turn.ended < today, project), turn._replace(files=changed, state=state)))
     archive.skipped |= recorded.describe_damage()
     return [
         FinishedTurnGroup(THIS_WEEK if earlier else TODAY, project, [turn for _, turn in members])

@@ -9,7 +9,7 @@ from sot_tui.base.git.known_repositories import find_records_of_folder
 from sot_tui.base.git.task_records import Outcome, get_records_path
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.history.merge_status import MERGED, NOT_COMMITTED, NOT_MERGED, UNKNOWN
-from sot_tui.work.outcomes import judging
+from sot_tui.work.outcomes import judging, lost_folders
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -26,11 +26,11 @@ class TurnStatus(NamedTuple):
 
     project: str
     files: tuple[str, ...]
-    state: str
+    state: str | None
 
 
 class RecordedTurns:
-    """Finds the settled task to which a turn belongs. It reads each repository's records once."""
+    """Finds the task to which a turn belongs. It reads each repository's records once."""
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self._environ = environ
@@ -43,7 +43,7 @@ class RecordedTurns:
         return {get_records_path(records.common): "some lines are damaged" for records in damaged}
 
     def find_status(self, folder: str, edited: tuple[str, ...], began: float, ended: float) -> TurnStatus | None:
-        """Return None if git must be asked, because the turn belongs to no task, or to one that is still open."""
+        """Return None for a turn of no task. The state is None if git must be asked, as for a task that is open."""
         records = self._find_records(folder)
         if records is None:
             return None
@@ -54,11 +54,14 @@ class RecordedTurns:
             if record.outcome not in _SETTLED or began <= record.changed_at + _SLACK_SECS
         )
         record = next(owners, None)
-        if record is None or record.outcome not in _SETTLED or record.files is None:
+        if record is None or record.files is None:
             return None
         files = {path.removeprefix(f"{records.get_folder(record)}/") for path in edited}
-        files |= {path for path, at in record.files.items() if began - _SLACK_SECS < at <= ended + _SLACK_SECS}
-        return TurnStatus(records.project, tuple(sorted(files)), _describe_state(record, files))
+        for path, times in record.files.items():
+            if any(began - _SLACK_SECS < at <= ended + _SLACK_SECS for at in times):
+                files.add(path)
+        is_known = record.outcome in _SETTLED or lost_folders.is_lost(records, record)
+        return TurnStatus(records.project, tuple(sorted(files)), _describe_state(record, files) if is_known else None)
 
     def _find_records(self, folder: str) -> TaskRecords | None:
         if folder not in self._by_folder:

@@ -10,13 +10,13 @@ import shlex
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.git.task_records import read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_worktree_name
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.branches import landed, refs
 from sot_tui.work.merges import target as targets, uncommitted
 from sot_tui.work.outcomes import lost_folders, recording
-from sot_tui.work.outcomes.arrival import WorkArrival
 
 if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecord
@@ -124,14 +124,24 @@ def _commit_kept_files(top: str, record: TaskRecord, head: str) -> str:
     return git.read_output(top, *arguments, extra_env=git.PLACEHOLDER_IDENTITY)
 
 
-def discard_pruned_task(common: str, record: TaskRecord) -> None:
-    """Discard the kept work of a task whose worktree git no longer lists. Its branch, if it has one, stays."""
-    head = WorkArrival(common, record).tip or record.head
-    if head and record.commit:
-        name = worktrees.branch_name_for_worktree(record.name)
-        commit = _commit_kept_files(common, record, head)
-        remove_worktree.save_commit_as_backup_ref(common, landed.DISCARDED_REFS, name, commit)
+def discard_pruned_task(repo: Repository, record: TaskRecord) -> bool:
+    """Discard the work and the branch of a task whose worktree git no longer lists. Return whether it had work."""
+    top = repo.main.path
+    common = git.find_common_git_folder(top)
+    first_name = worktrees.branch_name_for_worktree(record.name)
+    tip = git.read_output_or_empty(top, "rev-parse", "-q", "--verify", refs.HEADS + first_name)
+    head = tip or record.head
+    commit = _commit_kept_files(top, record, head) if head else ""
+    other_branches = ("--not", f"--exclude={first_name}", "--branches", "--")
+    has_work = bool(commit and git.read_output(top, "rev-list", "-n1", commit, *other_branches))
+    if has_work:
+        remove_worktree.save_commit_as_backup_ref(top, landed.DISCARDED_REFS, first_name, commit)
+    if record.commit and record.head and record.commit == record.head != head:  # its branch has moved since
+        remove_worktree.save_commit_as_backup_ref(top, remove_worktree.REFLOG_REFS, first_name, record.commit)
+    if tip and not targets.find_checkouts_of_branch(repo, first_name):
+        worktree_journal.delete_branch(top, first_name, tip)
     recording.record_discard(common, record.id)
+    return has_work
 
 
 def get_name(repo: Repository, state: WorktreeState) -> str:
@@ -156,9 +166,10 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
     options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
     newest = git.read_output(folder, "for-each-ref", *options, pattern)
     if not newest:
+        names = worktrees.join_names_with_limit(_list_restorable_names(common))
+        others = f". These can be restored: {names}" if names else ""
         raise RefusedError(
-            f"no worktree named {shortname} was deleted or discarded in this project; nothing was made. "
-            "`git for-each-ref refs/sot-tui/discarded` lists them"
+            f"no worktree named {shortname} was deleted or discarded in this project; nothing was made{others}"
         )
     ref, tip, subject = newest.split(" ", 2)
     worktree = new_worktree.create_worktree(folder, shortname, base, tip=tip)
@@ -168,3 +179,13 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
         recording.record_return(common, worktree.path)
     git.read_output(folder, "update-ref", "-d", ref, tip)
     return worktree
+
+
+def _list_restorable_names(common: str) -> list[str]:
+    """Return the names of the deleted worktrees, and then those of the discarded ones, newest first."""
+    records = read_task_records(common)
+    lost = [record.name for record in records if record.has_kept_work and lost_folders.is_lost(records, record)]
+    prefix = f"{landed.DISCARDED_REFS}/{worktrees.BRANCH_PREFIX}"
+    listing = git.read_output(common, "for-each-ref", "--sort=-committerdate", "--format=%(refname)", prefix)
+    discarded = (ref.removeprefix(prefix).rpartition("/")[0] for ref in listing.split())
+    return list(dict.fromkeys((*reversed(lost), *discarded)))

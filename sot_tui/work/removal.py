@@ -200,10 +200,10 @@ def discard_lost_task(home: CommHome, repo: Repository, record: TaskRecord) -> R
     if tree:
         return remove(home.clock, repo, read_state(home, repo, tree), RemovalTerms(discards=True))
     try:
-        discard_worktree.discard_pruned_task(common, record)
+        has_work = discard_worktree.discard_pruned_task(repo, record)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
-    return RemovalResult(lost_folders.format_restore_command(record.name) if record.commit else "", "")
+    return RemovalResult(lost_folders.format_restore_command(record.name) if has_work else "", "")
 
 
 def discard_throwaway_worktree(home: CommHome, folder: str) -> None:

@@ -56,6 +56,8 @@ def read_worktree_state(
     )
     if tree.missing:
         return state._replace(error="its folder is gone")
+    if original := _find_original(repo, tree):
+        return state._replace(error=f"it belongs to {original}, of which this project is a copy")
     try:
         git_folder = git.find_git_folder(tree.path) or git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
         state = state._replace(
@@ -72,6 +74,15 @@ def read_worktree_state(
     except (SotError, OSError) as error:
         errors.append(describe_error(error))
     return state._replace(error="; ".join(errors))
+
+
+def _find_original(repo: Repository, tree: Worktree) -> str | None:
+    """Return the other project that a listed worktree leads to. A copy of a repository lists the original's."""
+    git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
+    if not os.path.isfile(f"{git_folder}/commondir"):
+        return None
+    common = os.path.realpath(f"{git_folder}/../..")
+    return None if common == git.find_common_git_folder(repo.main.path) else common.removesuffix("/.git")
 
 
 def _find_name_before_rename(repo: Repository, state: WorktreeState) -> str:

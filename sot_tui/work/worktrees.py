@@ -278,7 +278,7 @@ def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored
     if tree.missing and not tree.locked:
         return "its folder is gone; `git worktree prune` tidies that up"
     if state.origin is None:
-        return "it was not made by worktree-new"
+        return state.error or "it was not made by worktree-new"
     if not state.shortname:
         return f"it is not on the branch it was made with ({tree.branch or 'no branch'})"
     if tree.locked:

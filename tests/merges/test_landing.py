@@ -364,7 +364,7 @@ def test_finished_work_of_every_task_of_a_landing_counts_as_merged_until_it_is_u
     def read_status(name):
         settled = RecordedTurns(os.environ).find_status(str(trees[name]), (name,), 0, 0)
         history = BranchMergeHistory(str(trees[name]), f"wt/{name}", 1e9)
-        return settled.state if settled else history.get_turn_files_and_merge_status((name,), 0, 0)[1]
+        return settled.state or history.get_turn_files_and_merge_status((name,), 0, 0)[1]
 
     land(project, "ab", method)
     assert not trees["a"].exists()

@@ -86,7 +86,7 @@ def test_restore_overwrites_nothing_that_has_taken_the_folders_place(project):
 
 
 @pytest.mark.as_user
-@pytest.mark.parametrize("tidying", [(), ("worktree prune", "branch -D wt/a")])
+@pytest.mark.parametrize("tidying", [(), ("worktree prune",), ("worktree prune", "branch -D wt/a")])
 def test_discarding_a_task_without_a_folder_saves_its_uncommitted_work(project, tidying):
     folder = finish_task(project, "a")
     delete_folder(project, "a", *tidying)
@@ -94,6 +94,7 @@ def test_discarding_a_task_without_a_folder_saves_its_uncommitted_work(project, 
     assert (read_plan(project, "a"), read_week(), list_turn_refs(project)) == (None, [("A", "removed")], [])
 
     project.git("gc", "-q", "--prune=now")
+    assert "These can be restored: a" in project.run("worktree-new", "typo", "--restore", code=1)[1]
     project.run("worktree-new", "a", "--restore")
     assert project.git("status", "--porcelain", at=folder) == "?? a\n"
     assert (read_plan(project, "a"), read_week()) == ("started", [("A", "open")])

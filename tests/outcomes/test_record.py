@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -14,11 +15,15 @@ from sot_tui.engine.history.past_tasks import list_past_tasks
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lists.reading import ReadTask
 from sot_tui.fleet.values import Fleet
+from sot_tui.history.merge_status import NOT_COMMITTED
+from sot_tui.history.recorded_status import RecordedTurns
+from sot_tui.work.outcomes import recording
 from tests.merges.decisions.people import start_task
 from tests.outcomes.history import (
     end_turn,
     finish_task,
     get_common,
+    label,
     list_turn_refs,
     plan_task,
     read_plan,
@@ -138,6 +143,7 @@ def test_line_whose_agent_and_folder_were_both_removed_is_planned_again_with_a_w
     assert "worktree-new a --restore" in warning.problem
 
 
+@pytest.mark.as_user
 def test_copy_knows_what_has_landed_but_not_the_originals_open_tasks(project):
     finish_task(project, "a")
     project.merge("a", "--commit")
@@ -145,8 +151,30 @@ def test_copy_knows_what_has_landed_but_not_the_originals_open_tasks(project):
     project.git("merge", "-q", "wt/b")
     copy = shutil.copytree(project.work, project.work.with_name("alpha2"), symlinks=True)
     assert [read_plan(project, name, copy) for name in "ab"] == ["merged", None]
-    project.run("worktree-clean", at=copy)
+    assert "of which this project is a copy" in project.run("worktree-clean", at=copy)[0]
+    assert "of which this project is a copy" in project.run("worktree-clean", "--discard", "b", at=copy, code=1)[0]
     assert folder.exists()
+
+
+def test_undo_in_a_copy_makes_no_worktree_in_the_originals_place(project):
+    finish_task(project, "a")
+    project.merge("a", "--commit")
+    copy = shutil.copytree(project.work, project.work.with_name("alpha2"), symlinks=True)
+    project.run("merge", "--undo", "--yes", at=copy)
+    assert project.git("show", "wt/a:a", at=copy) == "a\n"
+    assert not project.tree("a").exists()
+
+
+def test_each_turn_keeps_its_files_after_the_folder_is_gone(project):
+    began = time.time()
+    folder = finish_task(project, "a")
+    project.write(folder, {"a": "better\n"})
+    recording.record_work(str(folder), label("a")._replace(finished_at=began + 200))
+    shutil.rmtree(folder)
+    turns = [(began, time.time()), (began + 100, began + 110), (began + 190, began + 200)]
+    statuses = [RecordedTurns(os.environ).find_status(str(folder), (), *turn) for turn in turns]
+    assert [status.files for status in statuses] == [("a",), (), ("a",)]
+    assert statuses[0].state == NOT_COMMITTED
 
 
 @pytest.mark.guard

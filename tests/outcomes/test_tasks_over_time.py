@@ -10,6 +10,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.git.known_repositories import remember_repository
+from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.work.changes import read_git_snapshot
 from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.reviews.values import ReviewComment
@@ -66,7 +67,7 @@ def test_task_whose_folder_is_deleted_says_so_and_one_key_brings_it_back(night, 
     git(night.project, "worktree", "prune")
     git(night.project, "gc", "-q", "--prune=now")
 
-    with pytest.raises(AssertionError, match="The folder of wt/a is gone"):
+    with pytest.raises(AssertionError, match="left out wt/a: its folder is gone"):
         night.machine.run("merge", "--passed", "--yes", cwd=night.project)
     dashboard = open_dashboard(80, 24)
     dashboard.wait_for_text("no folder")
@@ -77,6 +78,22 @@ def test_task_whose_folder_is_deleted_says_so_and_one_key_brings_it_back(night, 
     night.wait_for(a="passed")
     night.machine.run("merge", "--passed", "--yes", cwd=night.project)
     assert (night.project / "a").read_text() == "work\n"
+
+
+def test_task_without_a_folder_is_discarded_from_the_list(night, open_dashboard):
+    night.plan("a", "echo work > a")
+    night.wait_for(a="passed")
+    shutil.rmtree(night.tree("a"))
+    git(night.project, "worktree", "prune")
+    dashboard = open_dashboard(80, 24)
+    dashboard.wait_for_text("no folder")
+    dashboard.press("x")
+    dashboard.wait_for_text("Discard")
+    time.sleep(PAUSE_SECS)  # until then, keys count as typed ahead
+    dashboard.press("D")
+    dashboard.wait_for_text("Discarded wt/a")
+    night.machine.run("worktree-new", "a", "--restore", cwd=night.project)
+    assert (night.tree("a") / "a").read_text() == "work\n"
 
 
 def test_task_that_was_merged_and_removed_with_git_has_landed_and_its_follower_starts(night):
@@ -91,6 +108,7 @@ def test_task_that_was_merged_and_removed_with_git_has_landed_and_its_follower_s
     night.machine.start()
     wait_for_phases(night, a="landed", b="to_review")
     assert (night.tree("b") / "b").exists()
+    assert read_lines(night)["a"]["handle"] not in str(night.machine.list_json()["needs_you"])
 
 
 def test_rejection_outlasts_a_question_and_ends_with_a_change(night):
@@ -131,6 +149,7 @@ def test_moved_project_names_one_step_after_which_all_is_as_before(night, with_w
     night.machine.start()  # a start before the step must forget nothing
     assert "sotd moved" in night.preview()["warnings"][0]["remedy"]
     assert night.plan_list(f"{LIST}- [ ] touch plums", "--dry-run").count("already started") == 2
+    until(lambda: f"sotd moved {old} NEW" in night.machine.ask("tui.state")["json"])
     assert read_doctors_steps(night) == [f"sotd stop; sotd moved {old} {night.project}"]
     night.machine.stop()
     assert run_sotd(night, "moved", str(old), str(night.project))[0] == 0

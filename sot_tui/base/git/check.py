@@ -9,6 +9,8 @@ from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import NamedTuple
 
 MAX_TRIES = 10
+FOLDER_GONE = "Its folder is gone"
+"""The summary of a check that has not run for that reason."""
 
 
 class CheckState(Enum):

@@ -73,8 +73,8 @@ class TaskRecord(NamedTuple):
     commit: str | None = None
     """Its latest work: `head`, or a snapshot of the uncommitted files on top of that. None while it has none."""
     tree: str | None = None
-    files: dict[str, float] | None = None
-    """When it last changed each file. None if that is not known."""
+    files: dict[str, tuple[float, ...]] | None = None
+    """The times at which it changed each file. None if that is not known."""
     result: str | None = None
     """A commit of the target that had its work."""
     is_own_landing: bool = False

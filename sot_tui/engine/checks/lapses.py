@@ -6,7 +6,7 @@ import os
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError, describe_error
-from sot_tui.base.git.check import CheckState
+from sot_tui.base.git.check import FOLDER_GONE, CheckState
 from sot_tui.work.changes import fingerprint_file
 from sot_tui.work.checks.inputs import find_repository_without_git, read_inputs_again
 from sot_tui.work.checks.stray_files import select_still_changed
@@ -67,7 +67,7 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
         current = read_inputs_again(before)
         record = _without_undone_strays(record)
     except (SotError, OSError) as error:
-        return mark_not_run(record, describe_error(error))
+        return mark_not_run(record, describe_error(error) if os.path.lexists(record.folder) else FOLDER_GONE)
     if current.commits_and_commands != before.commits_and_commands:
         has_same_commit_and_commands = current.own_commit_and_commands == before.own_commit_and_commands
         is_same_work = has_same_commit_and_commands and current.files == before.files

@@ -36,6 +36,8 @@ def find_task_agent(context: CommandContext, key: str) -> AgentView:
 
 
 async def _require_snapshot(context: CommandContext, agent: AgentView) -> GitSnapshot:
+    if agent.work_folder in context.core.fleet.missing_folders:
+        raise RefusedError("Its folder is gone. Bring that back first, or discard the task in the list")
     snapshot = await take_snapshot(context.core, agent.work_folder)
     if not snapshot.tree:
         raise RefusedError(f"Git cannot read the files in {agent.work_folder}")

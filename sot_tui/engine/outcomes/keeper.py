@@ -11,6 +11,7 @@ from sot_tui.base.git import known_repositories
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.git.folder_ids import read_folder_id
 from sot_tui.base.git.task_records import Outcome, read_task_records
+from sot_tui.base.program import shell_quote
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.morning import read_cost
 from sot_tui.fleet.lifecycle.records import MissingFolder
@@ -93,7 +94,9 @@ class WorkKeeper:
         missing: dict[str, MissingFolder] = {}
         presence = {top: _is_present(top) for top in tops}
         for place, workers in by_place.items():
-            if presence[place.top]:
+            if not os.path.isdir(place.common):
+                self.errors[place.top] = _describe_missing_repository(place.common)
+            elif presence[place.top]:
                 self._record_if_due(fleet, place, workers, planned)
             elif loss := self._judge_missing_folder(place):
                 missing |= dict.fromkeys((agent.work_folder for agent in workers), loss)
@@ -108,14 +111,20 @@ class WorkKeeper:
         self._looked_after[agent.id] = turn
         common = find_repository_without_git(folder)
         top = find_checkout_above(folder) if common else ""
-        is_linked = bool(top) and os.path.exists(f"{worktrees.read_gitdir_from_dot_git_file(top) or top}/commondir")
+        git_folder = worktrees.read_gitdir_from_dot_git_file(top) if top else ""
+        if git_folder and not os.path.isdir(git_folder):  # its repository has moved
+            return _Place(top, os.path.dirname(os.path.dirname(git_folder)))
+        is_linked = bool(git_folder) and os.path.exists(f"{git_folder}/commondir")
         if common and (is_linked or agent.row):
             self._remember(common)
-        if is_linked:
-            return _Place(top, common)
-        records = None if common else known_repositories.find_records_of_folder(self._environ, folder)
+        if common:
+            return _Place(top, common) if is_linked else None
+        records = known_repositories.find_records_of_folder(self._environ, folder)
         record = records.find_in_folder(folder) if records else None
-        return _Place(records.get_folder(record), records.common) if records and record else None
+        if records and record:
+            return _Place(records.get_folder(record), records.common)
+        has_moved_too = agent.check and agent.check.repository and not os.path.isdir(agent.check.repository)
+        return _Place(folder, agent.check.repository) if agent.check and has_moved_too else None
 
     def _remember(self, common: str) -> None:
         if common not in self._remembered:
@@ -129,6 +138,8 @@ class WorkKeeper:
         self, fleet: Fleet, place: _Place, workers: Sequence[AgentView], planned: Mapping[str, StoredTask]
     ) -> None:
         now = self._clock.now()
+        if place.top not in self._failures:
+            self.errors.pop(place.top, None)  # its repository is back
         # Of two agents in one worktree, the planned one stands for the task.
         agent = min(workers, key=lambda worker: (worker.task is None, worker.check is None))
         stored = planned.get(agent.task_id)
@@ -186,6 +197,12 @@ class WorkKeeper:
 
 def _is_present(top: str) -> bool:
     return os.path.lexists(f"{top}/.git")
+
+
+def _describe_missing_repository(common: str) -> str:
+    project = common.removesuffix("/.git")
+    step = f"sotd stop; sotd moved {shell_quote(project)} NEW"
+    return f"{project} is not there; if it has moved to NEW, close the dashboard and run: {step}"
 
 
 def _is_working(agent: AgentView, now: float) -> bool:

@@ -212,13 +212,13 @@ class _Takeover:
             is_own_landing=True,
         )
 
-    def _list_files(self, merge: MergeRecord) -> dict[str, float] | None:
+    def _list_files(self, merge: MergeRecord) -> dict[str, tuple[float, ...]] | None:
         if _get_time(merge) < self._now - _LISTED_SECS:
             return {}
         with suppress(SotError):
             span = f"{merge.start or merge.old}..{merge.tip}"
             commits = git.read_output(self._common, "rev-list", f"-n{landed.MAX_COMPARED_COMMITS}", span, "--").split()
-            return list_committed_files(self._common, commits)
+            return {path: (at,) for path, at in list_committed_files(self._common, commits).items()}
         return None
 
     def add_other_merges(self) -> None:

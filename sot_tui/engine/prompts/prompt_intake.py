@@ -50,6 +50,10 @@ async def send_first_task(context: CommandContext, agent_id: str, text: str, pro
 @command_handler(SendPrompt, log=EventTopic.ROW)
 async def _send_prompt(context: CommandContext, command: SendPrompt) -> SendPromptResult:
     dispatcher = context.get(PromptDispatcher)
+    fleet = context.core.fleet
+    agent = get_roster(fleet).find(command.to) if fleet.missing_folders else None
+    if agent and agent.is_resting and agent.work_folder in fleet.missing_folders:
+        return command.build_refusal("Its folder is gone, so its agent cannot be resumed. Bring the folder back first")
     if command.when.kind:
         try:
             when = await resolve_condition(context.core, command.when, await dispatcher.find_agent(command.to))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.git.check import CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
+from sot_tui.base.git.check import FOLDER_GONE, CheckState, UntestedSearch, WorkCheck, describe_skipped_tests
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.lifecycle.phases import Cause, TaskStatus
 
@@ -31,7 +31,7 @@ def describe_check(check: WorkCheck | None, task: TaskStatus | None = None) -> s
     if check.state is CheckState.PASSED and (notes := _list_notes(check, task)):
         summary, _ = notes[0]
         return f"passed · {summary}"
-    return _WORDS.get(check.state, "")
+    return "no folder" if check.summary == FOLDER_GONE else _WORDS.get(check.state, "")
 
 
 def _list_notes(check: WorkCheck, task: TaskStatus | None, *, is_held: bool = False) -> list[tuple[str, str]]:

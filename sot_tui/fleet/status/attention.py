@@ -114,6 +114,9 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
     if agent.status(now).is_logged_out and list_agents_with_same_expired_login(fleet, agent, now)[0].id != agent.id:
         return None  # one login is one need
     need = _find_need_of_agent(fleet, agent, now)
+    missing = fleet.missing_folders.get(agent.work_folder) if need and agent.is_local else None
+    if need and need.why is AttentionReason.DONE and missing and not missing.can_be_restored:
+        return None  # the user has merged or discarded the task, so its result is no news
     task_status = get_task_status(fleet, agent, now)
     if task_status and task_status.phase is not Phase.NEEDS_YOU and has_ended_with_question(agent, now):
         return None  # the user has settled it, although the registry keeps the question until the next prompt

@@ -116,6 +116,8 @@ class ActionAvailability:
         machine = selection.selected_agent_machine_state
         if line is None or selection.marked_entries or self._pane.is_entered or not machine.fleet.keeps_decisions:
             return None
+        if line.agent.work_folder in machine.fleet.missing_folders:
+            return None  # a rejection is about files, so the key goes on to offer Discard
         is_waiting = line.awaits_decision and line.state is not State.BLOCKED
         is_sent = line.task_status is not None and line.task_status.cause is Cause.PULL_REQUEST
         return line if line.agent.task and (is_waiting or is_sent) else None

@@ -129,7 +129,7 @@ def _clean_unlisted_worktree(repo: git.Repository, name: str, args: options.Pars
         if record is None:
             raise RefusedError(f"there is no worktree {name}; `sot-tui worktree-status` lists them")
         if not args.has_option("--discard"):
-            print_result(f"kept {name}: {_describe_lost_work(name)}")
+            print_result(f"kept {name}: {lost_folders.describe_way_back(name)}")
             return ExitCode.FAILED
         if args.has_option("--dry-run"):
             print_result(f"would discard the work of {name}")
@@ -142,10 +142,6 @@ def _clean_unlisted_worktree(repo: git.Repository, name: str, args: options.Pars
     if restore:
         print_result(f"  to get its work back: {restore}")
     return ExitCode.OK
-
-
-def _describe_lost_work(name: str) -> str:
-    return f"its folder is gone, but git has kept its work; to get it back: {lost_folders.format_restore_command(name)}"
 
 
 def _list_names(repo: git.Repository, state: WorktreeState) -> set[str]:
@@ -170,7 +166,7 @@ def _remove_or_keep_worktrees(
         reason = _remove_worktree_and_branch(repo, state, terms, dry=dry)
         if reason and state.tree.missing and not discard and (lost := lost_folders.find_lost_task_in(state.tree.path)):
             _, record = lost
-            reason = _describe_lost_work(record.name) if record.has_kept_work else reason
+            reason = lost_folders.describe_way_back(record.name) if record.has_kept_work else reason
         if reason:
             print_result(f"kept {state.tree.path}: {reason}")
             kept_any = True

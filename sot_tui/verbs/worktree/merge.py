@@ -56,7 +56,6 @@ from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
-    from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
 
@@ -374,7 +373,7 @@ class _MergeCommand:
     def _warn_of_lost_folders(self, common: str) -> None:
         for repository, record in filter(None, map(lost_folders.find_lost_task_in, self._fleet.missing_folders)):
             if repository == common and record.outcome is Outcome.OPEN:
-                print_stderr(f"{_PREFIX} left out a task. {_describe_lost_folder(record)}")
+                print_stderr(f"{_PREFIX} left out {record.branch}: {lost_folders.describe_way_back(record.name)}")
 
     def _plan_merge(self, agent: AgentView, *, for_request: bool) -> PlannedMerge:
         """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""
@@ -522,12 +521,7 @@ class _MergeCommand:
 def _refuse_if_folder_is_lost(folder: str) -> None:
     if lost := lost_folders.find_lost_task_in(folder):
         _, record = lost
-        raise RefusedError(_describe_lost_folder(record))
-
-
-def _describe_lost_folder(record: TaskRecord) -> str:
-    command = lost_folders.format_restore_command(record.name)
-    return f"The folder of {record.branch} is gone, but git has kept its work. To get it back: {command}"
+        raise RefusedError(f"{record.branch}: {lost_folders.describe_way_back(record.name)}")
 
 
 def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOptions, *, ran_commands: bool) -> str:

@@ -15,10 +15,12 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import Moment, is_newly_registered
+from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
-from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.work import git, remove_worktree, worktrees
+from sot_tui.work.outcomes import lost_folders
 
 if TYPE_CHECKING:
     from typing import Any
@@ -68,6 +70,8 @@ def main(argv: list[str]) -> int:
             "".join(_format_worktree(state, starting - ended, finished) for state in states)
             or f"{repo.main.path} has no other worktrees\n"
         )
+        if move := describe_move(os.environ, cwd):
+            print_stderr(f"{_PREFIX} {move.sentence}. {move.advice}")
     return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK
 
 
@@ -78,6 +82,10 @@ def _format_worktree(state: worktrees.WorktreeState, starting: set[str], finishe
         dict.fromkeys(starting, " (starting)") | dict.fromkeys(finished, " (finished)") | dict.fromkeys(state.live, "")
     )
     agents = "".join(f"  agent @{handle}{notes.get(handle, ' (offline)')}" for handle in state.handles)
+    lost = lost_folders.find_lost_task_in(tree.path) if tree.missing else None
+    if lost:
+        _, record = lost
+        return f"{location}{agents}\n    {lost_folders.describe_way_back(record.name)}\n"
     return f"{location}{agents}\n    {', '.join(_describe_git_state(state))}\n"
 
 
@@ -98,7 +106,7 @@ def _describe_git_state(state: worktrees.WorktreeState) -> list[str]:
         parts.append(f"{state.operation} is in progress")
     if state.tree.locked:
         parts.append("locked")
-    if not state.origin:
+    if not (state.origin or state.error):
         parts.append("not made by worktree-new")
     if state.error:
         parts.append(f"not known: {state.error}")

@@ -5,10 +5,11 @@ No file, index or ref of the user's changes, no git hook runs, and only approved
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import CheckState, PassEvidence, WorkCheck, WorkDoubts
+from sot_tui.base.git.check import FOLDER_GONE, CheckState, PassEvidence, WorkCheck, WorkDoubts
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import changes, checkout, git, project
@@ -92,7 +93,7 @@ class TurnCheck:
                 return CheckReport(check._replace(evidence=details.evidence) if details.has_passed else check, details)
         except (SotError, OSError) as error:
             state = CheckState.CHECKING if self._caller.is_cancelled() else CheckState.NOT_RUN
-            return self._report(state, describe_error(error))
+            return self._report(state, describe_error(error) if os.path.lexists(self._folder) else FOLDER_GONE)
 
     def _plan_work(self) -> MergePlan | None:
         """Plan the merge as if the uncommitted files were committed. Return None if it would change nothing."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.base import paths
 from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.landing import RESUME_HINT
@@ -67,6 +68,7 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
         top = repo.main.path
         common = git.find_common_git_folder(folder)
         merges = _follow_renamed_targets(top, records.read_merge_records(home, common))
+        merges = [merge._replace(origin="") if _is_originals(merge.folder, common) else merge for merge in merges]
         record = next((item for item in reversed(merges) if records.is_merge_in_target_branch(top, item)), None)
         if record is None:
             raise RefusedError(f"There is no merge to undo in {repo.project_path}")
@@ -85,6 +87,12 @@ def _follow_renamed_targets(top: str, merges: list[records.MergeRecord]) -> list
     reader = GitReader(top)
     names = {target: find_present_name(reader, target) for target in {merge.target for merge in merges}}
     return [merge._replace(target=names[merge.target]) for merge in merges]
+
+
+def _is_originals(folder: str, common: str) -> bool:
+    """Return whether a merged worktree was that of another repository, from which this one was copied."""
+    _, project = paths.split_worktree_path(folder)
+    return bool(project) and os.path.isdir(f"{project}/.git") and os.path.realpath(f"{project}/.git") != common
 
 
 def _lacks_worktree(record: records.MergeRecord) -> bool:

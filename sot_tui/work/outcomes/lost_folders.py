@@ -52,6 +52,10 @@ def format_restore_command(name: str) -> str:
     return shlex.join(["sot-tui", "worktree-new", name, "--restore"])
 
 
+def describe_way_back(name: str) -> str:
+    return f"its folder is gone, but git has kept its work; to get it back: {format_restore_command(name)}"
+
+
 def restore_folder(common: str, record: TaskRecord, known_folder: str | None = None) -> new_worktree.NewWorktree:
     """Make a lost task's worktree again, with the files that it had left uncommitted. Raises SotError or OSError.
 

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import os
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
+from sot_tui.base.errors import SotError
 from sot_tui.base.git.folder_ids import ensure_folder_id, make_id, read_folder_id, write_folder_id
 from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
 _TITLE_CHARS = 200
 _MAX_LISTED_FILES = 300
+_MAX_TIMES_OF_FILE = 20
 _FINAL = frozenset({Outcome.LANDED, Outcome.NO_CHANGE})
 
 
@@ -167,10 +169,16 @@ class _WorktreeRecord:
             return
         if record.origin and work.commit:
             turn_refs.keep_commit(self._checkout.common, record, work.commit)
+        changed_at = self._label.finished_at or self._now
+        changed: list[str] = []
         if work.tree != record.tree or work.tree is None:
-            record = record._replace(changed_at=self._label.finished_at or self._now)
+            record = record._replace(changed_at=changed_at)
+        if record.tree and work.tree and work.tree != record.tree:
+            with suppress(SotError):  # in a worktree that is not ours, git may have pruned the earlier tree
+                changed = git.list_changed_files(self._checkout.top, record.tree, work.tree)
+        record = _with_files(record, work.files, dict.fromkeys(changed, changed_at))
         record = record._replace(head=self._checkout.head, commit=work.commit, tree=work.tree)
-        self._editor.save(self._with_decision(_with_files(record, work.files)))
+        self._editor.save(self._with_decision(record))
 
     def _with_decision(self, record: TaskRecord) -> TaskRecord:
         is_rejected = self._label.is_rejected
@@ -180,9 +188,11 @@ class _WorktreeRecord:
         return record if outcome is record.outcome else record._replace(outcome=outcome, changed_at=self._now)
 
 
-def _with_files(record: TaskRecord, files: Mapping[str, float]) -> TaskRecord:
-    """Add changed files. A known one keeps its time, since committing it later is no change."""
-    merged = {**files, **(record.files or {})}
+def _with_files(record: TaskRecord, files: Mapping[str, float], changed_again: Mapping[str, float]) -> TaskRecord:
+    """Add changed files. A known one gets no time from `files`, since committing it later is no change."""
+    merged = {path: (at,) for path, at in files.items()} | (record.files or {})
+    for path in changed_again.keys() & (record.files or {}).keys():
+        merged[path] = (*merged[path], changed_again[path])[-_MAX_TIMES_OF_FILE:]
     return record._replace(files=dict(sorted(merged.items())[:_MAX_LISTED_FILES]))
 
 
@@ -228,7 +238,7 @@ def record_landing(folder: str, landing: Landing) -> None:
         if record.outcome in _FINAL:
             return
         head, tree = git.read_output(folder, "rev-parse", "HEAD", "HEAD^{tree}").split()
-        record = _with_files(worktree.describe(record), list_committed_files(folder, landing.commits))._replace(
+        record = _with_files(worktree.describe(record), list_committed_files(folder, landing.commits), {})._replace(
             outcome=Outcome.LANDED if landing.has_work else Outcome.NO_CHANGE,
             changed_at=time.time(),
             title=record.title or sanitize_line(landing.title, _TITLE_CHARS),
