@@ -55,6 +55,7 @@ _BY_PHASE = {
     Phase.REJECTED: TaskOutcome.REJECTED,
 }
 _BY_CAUSE = {
+    Cause.MERGED: TaskOutcome.MERGED,
     Cause.DIALOG: TaskOutcome.ASKS,
     Cause.QUESTION: TaskOutcome.ASKS,
     Cause.LOST_TESTS: TaskOutcome.UNFINISHED,

@@ -303,7 +303,9 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
     git = status_text.find_git_status(fleet, entry)
     folder = git.top if git and git.top else status_text.find_agent_folder(entry)
     if missing := fleet.missing_folders.get(entry.agent.work_folder):
-        return "its folder is gone, and git keeps its work" if missing.can_be_restored else "its folder is gone already"
+        return (
+            "the work of its deleted folder stays in git" if missing.can_be_restored else "its folder is gone already"
+        )
     if not folder:
         return "its files stay"
     local_home = "" if entry.machine else os.path.expanduser("~")  # this machine's home says nothing about another's
