@@ -147,6 +147,9 @@ def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_on
     put_entries(project.box.comm, kept=None)
     window.wait_for_text_gone("kept")
     window.press("W")
+    # The summary may arrive after the tasks, and then leaves the selection where it is.
+    window.wait_for_text("While you were away")
+    window.press("Home")
     window.wait_for_text("1 merged")
     window.until(lambda: re.search("wt-landed +landed", window.text()), "its line")
 

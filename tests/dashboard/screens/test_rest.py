@@ -79,6 +79,8 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
         value = getattr(desk.fleet, field)
         worked_out.clear()
         changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
+        if field == "missing_folders":  # every entry looks its folder up there, so it must stay a mapping
+            changed = {"/elsewhere": None}
         desk.client.fleet = desk.fleet._replace(**{field: changed})
         assert len(desk.agents_on_this_machine.entries) == len(worked_out) == count, field
 
