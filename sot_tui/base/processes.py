@@ -114,6 +114,21 @@ def is_stopped_by_signal(pid: int) -> bool:
     return bool(status and status.is_stopped)
 
 
+def is_runnable(pid: int) -> bool:
+    """Return whether a process is known to use or wait for a processor or a disk. Only Linux tells."""
+    if not has_procfs():
+        return False
+    try:
+        return procfs.is_runnable(pid)
+    except OSError:
+        return False
+
+
+def is_held_up(pid: int) -> bool:
+    """Return whether a process's silence may be the machine's doing, since it is runnable or suspended."""
+    return is_runnable(pid) or is_stopped_by_signal(pid)
+
+
 def is_owned_by_other_os_user(pid: int) -> bool:
     """Return whether a process is known to run as another OS user."""
     return _query_process_backend(pid, lambda backend: backend.read_owner_uid(pid) != os.geteuid(), False) is True

@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from collections.abc import Container, Iterable
 
 NICENESS = 10
-_MAX_PROCESSES = 500
 _SESSION_WRITE_SECS = 0.11
 """Linux lets an ordinary user change the niceness of one session every tenth of a second."""
 
@@ -29,24 +28,38 @@ def list_lowered_children() -> list[int]:
     return children
 
 
-def lower_families(pids: Iterable[int], busy_before: Container[int]) -> set[int]:
-    """Lower the priority of these processes and their descendants. Return the busy sessions, for the next call.
+def lower_builds(builds: Iterable[int], spared: Iterable[int], busy_before: Container[int]) -> set[int]:
+    """Lower the priority of the processes `builds`. Return the busy sessions, for the next call.
 
-    Linux may share the processors out by session first, and agents give each command a new session. So a session is
-    lowered too, once it is found busy twice in a row. One that mostly waits, as the agent's own does, stays quick.
+    In the root CPU cgroup, Linux shares the processors out by session first (sched(7), "The autogroup feature"), and a
+    process's niceness counts only within its session. Agents give each command a new one. So a session is lowered too,
+    once it is found busy twice in a row, unless a `spared` process is in it. In any other cgroup that has no effect,
+    and the niceness counts among all processes of the cgroup.
     """
+    spared_sessions = set()
+    for pid in spared:
+        with suppress(OSError):
+            spared_sessions.add(os.getsid(pid))
     busy = set()
-    for pid in (member for root in pids for member in processes.list_family(root, _MAX_PROCESSES)):
+    for pid in builds:
         with suppress(OSError):  # it has ended, is another user's, or the system has no priority for sessions
             session = os.getsid(pid)
             if session == os.getsid(0):
                 continue
-            # On Linux, naming the process would change only its first thread.
             if os.getpriority(os.PRIO_PROCESS, pid) < NICENESS:
-                os.setpriority(os.PRIO_PGRP, os.getpgid(pid), NICENESS)
-            if processes.has_procfs() and procfs.read_session_niceness(pid) < NICENESS and procfs.is_runnable(pid):
+                _lower_process(pid)
+            if session in spared_sessions or not processes.is_runnable(pid):
+                continue
+            if procfs.read_session_niceness(pid) < NICENESS:
                 busy.add(session)
                 if session in busy_before:
                     procfs.write_session_niceness(pid, NICENESS)
                     time.sleep(_SESSION_WRITE_SECS)
     return busy
+
+
+def _lower_process(pid: int) -> None:
+    """On Linux, each thread has its own niceness. Lowering the process's group instead could lower the agent."""
+    for thread in procfs.list_threads(pid) if processes.has_procfs() else [pid]:
+        with suppress(ProcessLookupError):
+            os.setpriority(os.PRIO_PROCESS, thread, NICENESS)

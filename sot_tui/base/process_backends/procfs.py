@@ -208,9 +208,16 @@ def set_own_process_name(name: str) -> None:
 
 
 def is_runnable(pid: int) -> bool:
-    """Return whether one of a process's threads is using a processor, or waits for one."""
-    threads = map(int, os.listdir(f"{ROOT}/{pid}/task"))
-    return any(_read_proc_stat_fields(thread)[1][_STAT_STATE] == b"R" for thread in threads)
+    """Return whether one of a process's threads is using a processor, or waits for one or for a disk."""
+    for thread in list_threads(pid):
+        with suppress(ProcessLookupError):
+            if _read_proc_stat_fields(thread)[1][_STAT_STATE] in {b"R", b"D"}:
+                return True
+    return False
+
+
+def list_threads(pid: int) -> list[int]:
+    return [int(thread) for thread in os.listdir(f"{ROOT}/{pid}/task")]
 
 
 def read_session_niceness(pid: int) -> int:
