@@ -29,6 +29,7 @@ from sot_tui.engine.daemon.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event, wait_for_next_poll
+from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wire import daemon_lock, versions
 
@@ -62,7 +63,8 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
     error = _acquire_daemon_lock(home, hosting)
     if not error:
         try:
-            error = asyncio.run(_run_engine_until_signal(home, hosting, manager, while_rows=while_rows))
+            with asyncio.Runner(loop_factory=SteadyEventLoop) as runner:
+                error = runner.run(_run_engine_until_signal(home, hosting, manager, while_rows=while_rows))
         finally:
             hosting.release()
     if error:

@@ -34,6 +34,7 @@ from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals.agent_processes import is_start_held_up
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
 from sot_tui.engine.terminals.environment import agent_accounts, agent_shell, environment_origin
@@ -215,6 +216,8 @@ class HandOverService:
             if prompt and row.phase in FINAL_PHASES:
                 resumes = hand_over.resumes_first and not await self._in_thread(self._was_ended_by_user, row)
                 return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
+            if silent_secs > START_SECS and await is_start_held_up(self._core, hand_over.row):
+                silent_secs = 0.0
             if not prompt or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
                 break
             if silent_secs > START_SECS:

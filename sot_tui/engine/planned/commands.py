@@ -181,8 +181,12 @@ async def _describe_night(
     core = context.core
     stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
     survives_reboot = all(warning.topic != MACHINE for warning in warnings)
+    places = core.settings.config.values["max_working"]
+    pace = f"Up to {places} agents work at a time, and go on"
+    if places == 1:
+        pace = "One agent works at a time, and goes on"
     text = (
-        f"Up to {core.settings.config.values['max_working']} agents work at a time, and go on after a usage limit"
+        f"{pace} after a usage limit"
         f"{', an overload or a reboot' if survives_reboot else ' or an overload'}. "
         f"{'This machine is kept' if stays_awake else 'You must keep this machine'} awake. "
         f"{_describe_allowance(agents)}Nothing is merged."

@@ -17,6 +17,7 @@ from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.starting import build_first_prompt
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
+from sot_tui.engine.terminals.agent_processes import is_start_held_up
 from sot_tui.engine.terminals.capsule.capsule_manager import CRASH_PAUSES
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.row import TerminalPhase
@@ -46,8 +47,8 @@ _OUR_STEPS = frozenset({Step.RESTART, Step.REPEAT_PROMPT, Step.LEAVE_TO_USER})
 class TaskRecovery:
     """Restarts or prompts the agents of running tasks that have stopped without a result.
 
-    A step is taken only once the task's phase has called for it for `SETTLE_SECS`. After `MAX_RESTARTS`, the task is
-    left to the user.
+    A step is taken only once the task's phase has called for it for `SETTLE_SECS`, and not while the machine holds
+    up its agent's start. After `MAX_RESTARTS`, the task is left to the user.
     """
 
     def __init__(self, core: EngineCore) -> None:
@@ -90,6 +91,8 @@ class TaskRecovery:
             self._core.get(Places).expect_turn(agent.id)
         if step not in _OUR_STEPS or step is not earlier_step or mono < since + SETTLE_SECS:
             self._pending[task_id] = (step, since if step is earlier_step else mono)
+        elif step is not Step.RESTART and await is_start_held_up(self._core, stored.row):
+            self._pending[task_id] = (step, mono)
         elif step is Step.LEAVE_TO_USER or stored.restarts >= MAX_RESTARTS:
             await self._store.save(removed=[task_id])
         elif step is Step.RESTART:

@@ -17,6 +17,7 @@ from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.engine.prompts.routes import CONNECTING, SETTLE_SECS, PromptRouter
 from sot_tui.engine.prompts.typing_obstacles import NOT_RUNNING
+from sot_tui.engine.terminals.agent_processes import is_start_held_up
 from sot_tui.fleet import evidence
 from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
@@ -211,7 +212,7 @@ class PromptQueueWorker:
         """Tell dashboards why the next prompt is delayed.
 
         The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`, or
-        at once with `needs_user`, but never for an obstacle that `passes` by itself.
+        at once with `needs_user`, but never for an obstacle that `passes` by itself, or for a slow start.
         """
         now = self._clock.monotonic()
         if not obstacle or self.readiness.busy or passes:
@@ -219,6 +220,9 @@ class PromptQueueWorker:
         elif self._blocked_since is None:
             self._blocked_since = now
         is_overdue = self._blocked_since is not None and now - self._blocked_since > STUCK_SECS
+        if is_overdue and not agent.stuck_queue and await is_start_held_up(self._core, agent.workspace_id):
+            self._blocked_since = now
+            is_overdue = False
         stuck = obstacle if needs_user or is_overdue else ""
         self._queues.set_waiting_reason(self._key, obstacle, agent.wire_key)
         await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck_reason=stuck))

@@ -20,6 +20,7 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.planned import leftovers, planning
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.planned.trials import failures, script
+from sot_tui.engine.terminals.agent_processes import is_start_held_up
 from sot_tui.fleet.lifecycle.first_starts import awaits_first_prompt
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
@@ -46,6 +47,8 @@ if TYPE_CHECKING:
 POLL_SECS = 0.5
 SETTLE_SECS = 5.0
 """How long an agent must stay stopped. Our hook or its server's helper may still answer for the user."""
+FIRST_TURN_SECS = 60.0
+"""How long an agent that has taken its prompt may sleep before its turn begins, as it does to connect its tools."""
 
 
 def _identify(agent: TaskAgent) -> str:
@@ -81,7 +84,8 @@ class AgentTrials:
             name = name_agent(agent.key)
             trial = _identify(agent)
             if trial in self.list_running(project):
-                yield PlanWarning(ON_TRIAL, f"{name} is being tried", "Its result will appear here", agent=agent.key)
+                remedy = "Its result will appear here. To cancel the trial, end it in the list"
+                yield PlanWarning(ON_TRIAL, f"{name} is being tried", remedy, agent=agent.key)
             elif trial not in choice.passed_trials:
                 offer = PlanWarning(TRIAL, f"{name} has not been tried in this project and mode", agent=agent.key)
                 yield self._failures.get((project, trial), offer)
@@ -131,15 +135,20 @@ class AgentTrials:
         task = stored.task
         if stored.stage == FAILED:
             return failures.describe_no_run(task, task.note)
-        active_at = self._clock.monotonic()
+        steady_time = asyncio.get_running_loop().time  # it leaves out the time for which this engine could not look
+        active_at = steady_time()
         while agent := self._find_agent(stored):
             run = await self._core.pool.run(script.read_run, task.start_folder)
             status = decide_agent_phase(self._core.fleet, agent, self._clock.now())
-            now = self._clock.monotonic()
+            now = steady_time()
             # A task would wait for the end of a limit or be restarted, but the user waits for this result.
             if status.phase is Phase.WORKING and status.step is Step.NONE and status.cause is not Cause.CONTINUES:
                 active_at = now
-            has_stopped = now > active_at + SETTLE_SECS
+            # Between taking its prompt and showing a turn, an agent on a busy machine looks as if it had stopped.
+            may_still_begin = status.phase is Phase.WORKING and status.cause in {Cause.STARTING, Cause.NO_STATUS}
+            if may_still_begin and await is_start_held_up(self._core, stored.row):
+                active_at = now
+            has_stopped = now > active_at + (FIRST_TURN_SECS if may_still_begin else SETTLE_SECS)
             if run is None and has_stopped:
                 status = status._replace(detail=status.detail or agent.status(self._clock.now()).summary)
                 answer = agent.evidence.session.answer

@@ -43,6 +43,8 @@ def describe_stop(task: PlannedTask, status: TaskStatus, answer: str, *, has_pro
         reason = f"it answered: {answer}"
     elif status.cause is Cause.DIALOG and status.detail:
         reason = f"it stopped to ask: {status.detail}"
+    elif status.cause is Cause.STARTING:
+        reason = "it took its prompt, but began no turn"
     return describe_no_run(task, reason, remedy)
 
 

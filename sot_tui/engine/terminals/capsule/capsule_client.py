@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Self
 
 from sot_tui.agents import terminal_status
-from sot_tui.base import peers
+from sot_tui.base import peers, processes
 from sot_tui.base.errors import SotError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 RESPONSE_TIMEOUT_SECS = 2.0
 """Default response timeout. It can be short because a capsule never blocks."""
+BUSY_TIMEOUT_SECS = 60.0
+"""How much longer a capsule gets while it waits for the processor."""
 
 PASTE_CHARS = 1 << 13
 """Characters per part of a long paste. At four bytes each, that is half of the agent's input buffer."""
@@ -92,6 +94,8 @@ class CapsuleClient:
         self._reader = reader
         self._writer = writer
         self._timeout_s = timeout_s
+        self._pid = 0
+        """The capsule's process; 0 if it is unknown, or on another machine."""
         self._last_request_id = 0
         self._pending: dict[int, _PendingCapsuleRequest] = {}
         self._on_changed: list[Callable[[], None]] = []
@@ -117,10 +121,12 @@ class CapsuleClient:
             raise CapsuleUnreachable(f"no capsule answers at {path}: {str(error) or 'it does not accept'}") from error
         try:
             peers.require_peer_is_same_user(writer.get_extra_info("socket"))
+            pid = peers.get_peer_pid(writer.get_extra_info("socket"))
         except OSError as error:
             writer.close()
             raise CapsuleUnreachable(f"{path}: {error.strerror}") from error
         client = cls(reader, writer, timeout_s)
+        client._pid = pid
         try:
             await client._handshake()
         except BaseException:
@@ -327,14 +333,29 @@ class CapsuleClient:
         number = self._write_request(op, **fields)
         self._pending[number] = pending
         try:
-            async with asyncio.timeout(self._timeout_s):
-                return await pending.future
+            return await self._wait_for_response(pending.future)
         except TimeoutError as error:
             raise self._abort_connection(
                 f"no answer to {op} within {self._timeout_s:g} s; what was sent may still arrive"
             ) from error
         finally:
             self._pending.pop(number, None)
+
+    async def _wait_for_response(self, response: asyncio.Future[list[dict[str, Any]]]) -> list[dict[str, Any]]:
+        """Raises TimeoutError if the capsule stays silent, although nothing keeps it from running."""
+        now = asyncio.get_running_loop().time
+        deadline = now() + self._timeout_s
+        last_deadline = deadline + BUSY_TIMEOUT_SECS
+        try:
+            while not response.done():
+                if now() >= min(deadline, last_deadline):
+                    raise TimeoutError
+                await asyncio.wait([response], timeout=self._timeout_s / 4)
+                if not response.done() and self._pid and processes.is_runnable(self._pid):
+                    deadline = now() + self._timeout_s
+            return response.result()
+        finally:
+            response.cancel()
 
     def _write_request(self, op: str, **fields: object) -> int:
         if self.closed.is_set():

@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
     from sot_tui.base.disk import Disk
 
-START_SECS = 15.0
-"""Timeout for a capsule to report whether it started."""
+START_SECS = 120.0
+"""Timeout for a capsule to report whether it started. It is long, since a busy machine must not fail a start."""
 EXIT_ROW_LOCKED = 70
 """Exit status of a capsule whose row is locked by another capsule (docs/reference/socket.md)."""
 COLUMNS = 120
