@@ -98,7 +98,7 @@ def _find_listed_agent(home: CommHome, name: str) -> AgentView | None:
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         return None
-    fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=True, waits=True)
     listed = {agent: labels.build_agent_label(fleet, agent) for agent in get_roster(fleet) if agent.row}
     matches = [agent for agent, label in listed.items() if label.name == name]
     matches = matches or [agent for agent, label in listed.items() if label.title == name]

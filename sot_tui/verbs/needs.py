@@ -14,7 +14,7 @@ from sot_tui.verbs.machines import listings
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
-from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
+from sot_tui.wire.local_engine import BRIEF_SECS, NO_ENGINE, LocalEngineClient
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -58,7 +58,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     remote = MultiMachineQuery(
         home, lambda session: session.fetch_attention_items(), on, local_only=args.has_option("--local")
     )
-    engine = LocalEngineClient(home, os.environ)
+    engine = LocalEngineClient(home, os.environ, BRIEF_SECS)
     if on or not (engine.endpoint or os.path.lexists(home.path)):
         if not remote.machines:
             return report_failure(f"sot-tui needs: {NO_ENGINE}")

@@ -57,11 +57,14 @@ def _will_daemon_notify_about_dialog(home: CommHome, target: settings.PushTarget
     That is true only if it goes to the same ntfy topic as `target`. The engine's notification has answer buttons.
     """
     from sot_tui.notify.phone import switch  # noqa: PLC0415  (only needed once the server runs)
-    from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415
+    from sot_tui.wire.local_engine import BRIEF_SECS, LocalEngineClient  # noqa: PLC0415
 
     try:
         is_on = bool(switch.read_phone_answer_settings(home, os.environ, target))
-        return is_on and session in LocalEngineClient(home, os.environ).send_request("tui.person").get("pushes", ())
+        if not is_on:
+            return False
+        engine = LocalEngineClient(home, os.environ, BRIEF_SECS)
+        return session in engine.send_request("tui.person").get("pushes", ())
     except SotError:
         return False
 

@@ -113,6 +113,8 @@ class NoResponse(NamedTuple):
     hello_refused: bool = False
     other_user: bool = False
     """Whether another OS account listens on the socket."""
+    stopped_pid: int = 0
+    """The daemon's process, if nothing was sent because that is suspended."""
 
 
 class DaemonFrame(NamedTuple):
@@ -353,10 +355,10 @@ def _open_transport(clock: Clock, endpoint: str, deadline: float) -> _Transport 
         return connection
     with suppress(OSError):
         # The kernel accepts connections for a suspended process, so the request would only time out.
-        advice = format_advice_if_engine_suspended(peers.get_peer_pid(connection))
-        if advice:
+        pid = peers.get_peer_pid(connection)
+        if advice := format_advice_if_engine_suspended(pid):
             connection.close()
-            return NoResponse(advice)
+            return NoResponse(advice, stopped_pid=pid)
     return _SocketTransport(connection)
 
 

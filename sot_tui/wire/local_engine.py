@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.wire import client, endpoints, versions
+from sot_tui.wire import client, endpoints, versions, waiting
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -14,6 +14,9 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
 NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
+
+BRIEF_SECS = 35.0
+"""The timeout of a query that programs repeat, or that an agent waits for."""
 
 NOT_RUNNING = "not_running"
 NOT_A_PERSON = "not_a_person"
@@ -32,7 +35,8 @@ class EngineRefusal(RefusedError):
 class LocalEngineClient:
     """A blocking client for the engine on this machine. `endpoint` is empty if no engine is running."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str], timeout: float = 35.0) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], timeout: float | None = None) -> None:
+        """Without a `timeout`, a request waits for a slow or suspended engine, as `waiting.py` describes."""
         self._home = home
         self._environ = environ
         self._timeout = timeout
@@ -44,9 +48,14 @@ class LocalEngineClient:
         """Send a request and return the response's payload."""
         if not self.endpoint:
             raise EngineRefusal(NO_ENGINE, NOT_RUNNING)
-        answer = client.send_request(self._home.clock, self.endpoint, self._identity, op, payload, self._timeout)
+        clock = self._home.clock
+        if self._timeout is None:
+            answer = waiting.send_and_wait(clock, self.endpoint, self._identity, op, payload)
+        else:
+            answer = client.send_request(clock, self.endpoint, self._identity, op, payload, self._timeout)
         if isinstance(answer, client.NoResponse):
-            raise RefusedError(answer.reason)
+            may_still_run = op == "tui.do" and not (answer.unsent or answer.hello_refused)
+            raise RefusedError(f"{answer.reason}; it may still carry this out" if may_still_run else answer.reason)
         if answer.is_unknown_op or answer.error_code in versions.UNKNOWN_COMMAND_CODES:
             raise RefusedError(
                 f"an older version is still running: {versions.format_upgrade_advice(self._home, self._environ)}"

@@ -24,15 +24,18 @@ class _NoAnswerError(Exception):
     """An engine seems to run, but cannot be reached or is silent."""
 
 
-def read_fleet(home: CommHome, environ: Mapping[str, str], registry: Registry, *, is_brief: bool = False) -> Fleet:
+def read_fleet(
+    home: CommHome, environ: Mapping[str, str], registry: Registry, *, is_brief: bool = False, waits: bool = False
+) -> Fleet:
     """Return the fleet as it is now, with all that the caller has written before.
 
+    A command that acts on the fleet `waits` for a slow engine. One that only prints it soon says what is unknown.
     `registry` and `is_brief` are for the scan. Raises UsageError for an invalid environment variable, and RefusedError
     if the machine has no host name.
     """
     is_engine_silent = False
     try:
-        fleet = _fetch_fleet(home, environ, ())
+        fleet = _fetch_fleet(home, environ, (), waits=waits)
     except _NoAnswerError:
         is_engine_silent = True
     else:
@@ -49,16 +52,22 @@ def update_engine(home: CommHome, environ: Mapping[str, str], changed_folders: S
         _fetch_fleet(home, environ, changed_folders)
 
 
-def _fetch_fleet(home: CommHome, environ: Mapping[str, str], changed_folders: Sequence[str]) -> Fleet | None:
+def _fetch_fleet(
+    home: CommHome, environ: Mapping[str, str], changed_folders: Sequence[str], *, waits: bool = False
+) -> Fleet | None:
     """Return None if no engine runs, or if it is of a release whose fleet this one cannot get."""
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return None
     from sot_tui.fleet.reading import fleet_deltas  # noqa: PLC0415  (only needed if an engine runs)
-    from sot_tui.wire import client  # noqa: PLC0415  (as above)
+    from sot_tui.wire import client, waiting  # noqa: PLC0415  (as above)
 
     caller = client.build_client_identity(environ, names.get_configured_host_name(environ, home.procs), "", home.path)
-    answer = client.send_request(home.clock, endpoint, caller, OP, {"changed": list(changed_folders)}, TIMEOUT_SECS)
+    payload = {"changed": list(changed_folders)}
+    if waits:
+        answer = waiting.send_and_wait(home.clock, endpoint, caller, OP, payload)
+    else:
+        answer = client.send_request(home.clock, endpoint, caller, OP, payload, TIMEOUT_SECS)
     if isinstance(answer, client.NoResponse):
         raise _NoAnswerError
     try:

@@ -167,7 +167,7 @@ def _join_terminals_with_files(
         sessions = scanner.scan_sessions()
         links = handle_links.read_address_to_session_links(home, environ, fleet.registry_entries)
     queues, queue_error = _read_prompt_queues(home, environ)
-    fleet, errors = _with_task_files(home, environ, fleet)
+    fleet, errors = with_task_files(home, environ, fleet)
     errors["prompts"] = queue_error
     if terminals is None:
         errors["rows"] = "the background service did not list its agents, so they are missing here"
@@ -215,7 +215,7 @@ def _with_prompt_queues(fleet: Fleet, queues: Mapping[str, StoredPromptQueue]) -
     )
 
 
-def _with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> tuple[Fleet, dict[str, str]]:
+def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> tuple[Fleet, dict[str, str]]:
     """Add the turns, planned tasks, decisions, checks, reviews and merges.
 
     Also returns an error message for each service, which is empty if its files could be read.

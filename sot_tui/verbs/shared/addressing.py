@@ -47,8 +47,8 @@ def _has_exchange_ended(home: CommHome, handle: str) -> bool:
 
 def _ask_engine_to_join_user(home: CommHome) -> bool:
     """Return whether the user's address is live now. A machine that has never had a dashboard has none until then."""
-    from sot_tui.wire.local_engine import LocalEngineClient  # noqa: PLC0415  (most messages need no daemon)
+    from sot_tui.wire.local_engine import BRIEF_SECS, LocalEngineClient  # noqa: PLC0415  (most messages need no daemon)
 
     with suppress(RefusedError):
-        return bool(LocalEngineClient(home, os.environ).send_request("tui.person", join=True).get("live"))
+        return bool(LocalEngineClient(home, os.environ, BRIEF_SECS).send_request("tui.person", join=True).get("live"))
     return False

@@ -66,7 +66,7 @@ def return_to_review(home: CommHome, agent: AgentView) -> None:
             write_decisions(home.disk, os.environ, decisions)
 
 
-def find_engine_for_user(home: CommHome, timeout: float = 35.0) -> LocalEngineClient | None:
+def find_engine_for_user(home: CommHome, timeout: float | None = None) -> LocalEngineClient | None:
     """Return the engine, unless none is running or this command was not run by the user."""
     engine = LocalEngineClient(home, os.environ, timeout)
     if not engine.endpoint or user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid()):

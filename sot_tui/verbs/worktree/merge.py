@@ -564,7 +564,7 @@ def _read_fleet_or_raise(home: CommHome, *, is_brief: bool) -> Fleet:
         raise RefusedError(
             "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
         )
-    fleet = read_fleet(home, os.environ, snapshot, is_brief=is_brief)
+    fleet = read_fleet(home, os.environ, snapshot, is_brief=is_brief, waits=True)
     if fleet.are_terminals_unknown:
         raise RefusedError(
             "The background service does not answer, so it is not known who is working. `sot-tui doctor` says why"
