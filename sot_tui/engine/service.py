@@ -298,6 +298,8 @@ class Engine:
         if not (hosts and self._window):
             self._stamps.publish_configured_user_address()
         if not hosts:
+            if not self.core.home_ready.is_set():  # the first list must not show a task without its records
+                await self._terminals.read_daemon_tasks()
             self.core.home_ready.set()
             start_lock.release()
 

@@ -18,7 +18,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
-from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
@@ -315,6 +315,9 @@ def build_agent_list_entry(
     if has_ended_with_question(agent, now):  # it is listed like the same result of an agent without hooks
         state = State.DONE if why else State.IDLE
         why = AttentionReason.DONE if why else None
+    if state is State.DONE and is_phase_unknown(fleet, agent):  # its check may have failed
+        state = State.SILENT
+        why = None
     if why is AttentionReason.DONE and task and (phase is Phase.CHECKING or task.cause is Cause.MERGE):
         why = None  # it is the user's move once the check or the merge has a result
     # An agent that the user has marked as unseen is listed as finished again.

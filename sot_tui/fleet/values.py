@@ -560,6 +560,8 @@ class Fleet(NamedTuple):
     role: EngineRole = EngineRole.HOST
     read_only_reason: str = ""
     """Why this engine does not write, in one sentence; empty for the host."""
+    waiting_for: str = ""
+    """Set by a window while its engine does not answer, so all else may be old. It says what the window waits for."""
     event_count: int = 0
     rows: Mapping[str, RowSnapshot] = MappingProxyType({})
     """The local daemon's terminals by id, sorted by slug. The protocol calls a terminal a row."""

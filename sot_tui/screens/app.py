@@ -101,6 +101,10 @@ class SotApp(PatchedApp):
         self.settings: LiveSettings | None = None
         """This and `connections` are set only in the real dashboard."""
         self.connections: MachineConnections | None = None
+        self.cancel_waiting: Callable[[], None] = lambda: None
+        """Ends the commands that wait for an engine which does not answer."""
+        self.is_exiting = asyncio.Event()
+        """Set once the screen is gone, while the drafts are still being saved."""
         if signs is not None:
             self.add_line_filter(signs)
         theme = themes.MONO if no_colour else theme
@@ -110,7 +114,7 @@ class SotApp(PatchedApp):
         )
         self.machine_state = self.dashboard.local
         self.dashboard.on_open = partial(opener.open_shared_screen, self)
-        self._keys = KeyQueue(self, self._deliver_input_event, self._get_tasks_blocking_next_key)
+        self._keys = KeyQueue(self, self._deliver_input_event, self._get_tasks_blocking_next_key, self._is_engine_late)
         self._fleet_update = PostponableUpdate(
             update=lambda: self.post_message(FleetChanged()),
             should_wait=self._should_delay_redraw_for_keys,
@@ -214,6 +218,7 @@ class SotApp(PatchedApp):
             self._unsubscribe()
         self._keys.close()
         self._fleet_update.cancel()
+        self.is_exiting.set()
         await self.dashboard.save_before_exit()
 
     def _load_drafts(self) -> None:
@@ -265,7 +270,20 @@ class SotApp(PatchedApp):
         elif self._may_skip_queue(event):
             await self._deliver_input_event(event)
         else:
+            if isinstance(event, Key) and event.key == "escape" and self._is_engine_late():
+                self._stop_waiting_for_engine()
             self._keys.enqueue_event(event)
+
+    def _is_engine_late(self) -> bool:
+        return bool(self.machine_state.fleet.waiting_for)
+
+    def _stop_waiting_for_engine(self) -> None:
+        """Cancel the commands that wait, and the keys that were typed ahead for their results."""
+        if self.nav.is_typing_into_agent_terminal:
+            return
+        if self._get_tasks_blocking_next_key():
+            self._keys.drop_waiting_keys()
+        self.cancel_waiting()
 
     def _may_skip_queue(self, event: Event) -> bool:
         """Mouse events and keys for an agent's terminal skip the queue, unless they would overtake a queued key."""

@@ -40,9 +40,14 @@ class KeyQueue:
     """
 
     def __init__(
-        self, app: App[None], deliver: Callable[[Event], Awaitable[None]], blockers: Callable[[], Collection[object]]
+        self,
+        app: App[None],
+        deliver: Callable[[Event], Awaitable[None]],
+        blockers: Callable[[], Collection[object]],
+        is_engine_late: Callable[[], bool] = lambda: False,
     ) -> None:
         self._app = app
+        self._is_engine_late = is_engine_late
         self._deliver = deliver
         self._blockers = blockers
         self._waiting: deque[Event] = deque()
@@ -67,6 +72,9 @@ class KeyQueue:
             self._waiting_since = monotonic()
             self._task = asyncio.create_task(self._deliver_queued_events(), name="keys")
 
+    def drop_waiting_keys(self) -> None:
+        self._waiting.clear()
+
     def close(self) -> None:
         """Stop delivering the queued events."""
         if self._task is not None:
@@ -75,6 +83,8 @@ class KeyQueue:
     async def _deliver_queued_events(self) -> None:
         while self._waiting:
             await self._wait_until_idle()
+            if not self._waiting:  # they were dropped meanwhile
+                return
             delivered = asyncio.Event()
             # `call_later` returns False once the app is closing.
             if not (
@@ -86,7 +96,8 @@ class KeyQueue:
     async def _wait_until_idle(self) -> None:
         """Wait until no blocker runs and no widget has messages left, for `_IDLE_ROUNDS` iterations in a row.
 
-        Whatever is still busy after `WAIT_SECS` counts as hung, and later keys do not wait for it.
+        Whatever is still busy after `WAIT_SECS` counts as hung, and later keys do not wait for it. The time in which
+        the engine does not answer is not counted, or a key that is pressed again would repeat its command.
         """
         app = self._app
         idle_rounds = 0
@@ -97,6 +108,8 @@ class KeyQueue:
                 *self._blockers(),
                 *filter(has_unprocessed_messages, (app, *app.screen.walk_children(with_self=True))),
             }
+            if self._is_engine_late():
+                deadline = monotonic() + WAIT_SECS
             if monotonic() >= deadline:
                 self._hung = busy
                 return

@@ -66,6 +66,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     picked_theme = _get_picked_theme(marks, config)
 
     app = _create_app(connection, config, picked_theme)
+    app.cancel_waiting = connection.cancel_waiting
     app.dashboard.marks = marks
     app.dashboard.marks_file = marks_file
     app.dashboard.configured_theme = config.get_str("theme")
@@ -75,7 +76,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     app.machine_state.show_error(marks.error)
     for number in _SIGNALS:
         # Nothing needs restoring before this point. A signal before the app starts keeps it from starting.
-        asyncio.get_running_loop().add_signal_handler(number, app.exit)
+        asyncio.get_running_loop().add_signal_handler(number, _exit_without_waiting, app, connection)
     if config.sources["theme"] is settings.SettingSource.DEFAULT and not picked_theme:
         app.adapt_theme_to_terminal()
 
@@ -87,12 +88,13 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     sync_machines = asyncio.create_task(machines.keep_in_sync_with_machine_list(after=app.shown))
     load_engine = asyncio.create_task(_load_engine_and_screens(app, connection, home))
     reload_settings = asyncio.create_task(app.settings.poll_settings_file_for_changes())
-    watch_terminal = asyncio.create_task(_exit_when_terminal_closes(app))
+    watch_terminal = asyncio.create_task(_exit_when_terminal_closes(app, connection))
+    explain_exit = asyncio.create_task(_explain_slow_exit(app, connection))
     report_colours = asyncio.create_task(ColourReporter(app, app.dashboard.machines).run(after=app.shown))
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
     finally:
-        for task in (report_colours, watch_terminal, reload_settings, load_engine, sync_machines):
+        for task in (explain_exit, report_colours, watch_terminal, reload_settings, load_engine, sync_machines):
             task.cancel()
         await asyncio.wait([sync_machines])
         await connection.close()
@@ -119,14 +121,33 @@ def _create_app(connection: EngineConnection, config: settings.Config, picked_th
 def _report_exit(app: SotApp, connection: EngineConnection) -> int:
     """Print the engine's parting message. Then raise the app's crash if it had one, or else return its exit code."""
     if connection.parting_message:
-        with suppress(OSError):  # the terminal may be gone
-            print(f"sot-tui: {sanitize_line(connection.parting_message)}", file=sys.stderr)  # noqa: T201  (after the screen)
+        _print_after_screen(connection.parting_message)
     if app.crash is not None:
         raise app.crash
     return app.return_code or 0
 
 
-async def _exit_when_terminal_closes(app: SotApp) -> None:
+def _exit_without_waiting(app: SotApp, connection: EngineConnection) -> None:
+    connection.cancel_waiting(for_good=True)
+    app.exit()
+
+
+async def _explain_slow_exit(app: SotApp, connection: EngineConnection) -> None:
+    """Say why the dashboard has not exited yet, if its engine must first save a draft and does not answer."""
+    await app.is_exiting.wait()
+    while True:
+        await asyncio.sleep(_TERMINAL_POLL_SECS)
+        if waiting_for := connection.fleet.waiting_for:
+            _print_after_screen(f"{waiting_for}. It has yet to store what you wrote; Ctrl+C exits without that")
+            return
+
+
+def _print_after_screen(message: str) -> None:
+    with suppress(OSError):  # the terminal may be gone
+        print(f"sot-tui: {sanitize_line(message)}", file=sys.stderr)  # noqa: T201
+
+
+async def _exit_when_terminal_closes(app: SotApp, connection: EngineConnection) -> None:
     """Exit the dashboard when its terminal closes.
 
     Waiting for SIGHUP is not enough. Only the session leader receives it, and that may be a parent such as `make run`.
@@ -134,7 +155,7 @@ async def _exit_when_terminal_closes(app: SotApp) -> None:
     if os.isatty(0):
         while os.isatty(0):  # noqa: ASYNC110  (there is no event for this, so poll)
             await asyncio.sleep(_TERMINAL_POLL_SECS)
-        app.exit()
+        _exit_without_waiting(app, connection)
 
 
 async def _load_engine_and_screens(app: SotApp, connection: EngineConnection, home: CommHome) -> None:

@@ -41,8 +41,6 @@ SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast"]
 """The screens that are opened by name, through `MachineState.open`. Their own base classes open them, and could not
 import them without a cycle."""
 
-_WAIT_SECS = 3.0
-_WAIT_POLLS = 60
 """How long to wait for a command's effect, and how many times to poll. The engine may be another process."""
 
 
@@ -446,21 +444,6 @@ class MachineState:
         if success_text and outcome.succeeded:
             outcome = CommandOutcome(succeeded=True, message=success_text)
         self.show_command_result(outcome)
-
-    async def wait_until_terminal_listed(self, row: str) -> bool:
-        """Wait until a newly started terminal is in the list, so that the next key press goes to it."""
-        return await self.poll_briefly_until_true(lambda: row in self.fleet.rows)
-
-    async def poll_briefly_until_true(self, condition: Callable[[], bool]) -> bool:
-        """Poll briefly until `condition` is true, and return whether it became true.
-
-        Used to wait until a command's effect shows in the agent list.
-        """
-        for _ in range(_WAIT_POLLS):
-            if condition():
-                return True
-            await asyncio.sleep(_WAIT_SECS / _WAIT_POLLS)
-        return False
 
     def show_error(self, reason: str) -> None:
         """Show on the message line why an action did nothing."""

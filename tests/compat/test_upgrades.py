@@ -115,7 +115,6 @@ def test_fleet_is_read_despite_unknown_fields_at_any_depth(more):
 
 
 async def test_window_works_with_a_daemon_of_another_version_and_says_how_to_restart_it(comm_home, monkeypatch):
-    monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", 60)
     home = put_entries(comm_home)
     with closing(GrowingThreadPool("test", 2)) as pool:
         async with daemon(home, why_not_user=lambda *_: "") as other:

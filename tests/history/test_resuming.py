@@ -1,6 +1,5 @@
 """Resuming a past conversation: what is asked first, and the folder in which it starts."""
 
-import asyncio
 import os
 
 import pytest
@@ -31,7 +30,6 @@ async def resume(activity=None, *choices, row=None, **answers):
         commands.ListFolders: commands.FolderSuggestions(project="/src/api"),
         **{getattr(commands, name): answer for name, answer in answers.items()},
     }
-    window.state.wait_until_terminal_listed = lambda _: asyncio.sleep(0)
     window.screen.choices = list(choices)
     key = await resuming.resume_conversation(window.screen, HIT, (80, 24), fork=False)
     return window.scene.commands_of_type(commands.CreateRow), key, window.message

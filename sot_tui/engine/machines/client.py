@@ -311,7 +311,7 @@ class RemoteEngineClient:
 
     async def _decode_result(self, connection: SshDaemonConnection, command: Command[T], reply: CollectedReply) -> T:
         try:
-            return await connection.decode_result(command, reply)
+            return await connection.receive_result(command, reply)
         except UnknownToDaemon:
             return command.build_old_engine_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
         except DaemonRefusal as error:

@@ -17,12 +17,14 @@ from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.commands import EngineUnavailable
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.features import add_service
+from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.dialogs import TerminalDialogController
 from sot_tui.engine.terminals.row import STARTUP_CONCURRENCY
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading import scan
+from sot_tui.fleet.values import Fleet
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,6 +38,8 @@ if TYPE_CHECKING:
 
 WAKE_THREADS = 4
 """Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
+
+_TASK_FIELDS = ("turns", "planned_tasks", "started_tasks", "decisions", "checks", "reviews", "merges")
 
 
 class TerminalServices:
@@ -141,16 +145,34 @@ class TerminalServices:
             await evidence.close()
 
     async def poll_daemon_terminals(self, mark_healthy: Callable[[], None]) -> None:
-        """While this engine is read-only, poll this machine's daemon for its terminals."""
+        """While this engine is read-only, poll this machine's daemon for its terminals, and read its tasks."""
         while not self._is_main_engine():
+            await self.read_daemon_tasks()
             rows = await self._core.pool.run(
                 lambda: scan.fetch_terminals_from_daemon(self._home, self._environ, self._core.fleet.host)
             )
-            if rows is not None and not self._is_main_engine() and rows != tuple(self._core.fleet.rows.values()):
-                self._publish_terminal_states(rows)
+            if self._is_main_engine():
+                break
+            if rows is None:
+                self._report_unlisted_terminals()
+            else:
+                self._core.apply_event(ServiceRecovered("rows"))
+                if rows != tuple(self._core.fleet.rows.values()):
+                    self._publish_terminal_states(rows)
             mark_healthy()
             await wait_for_next_poll(self._core.options.tick_s)
         await asyncio.Event().wait()
+
+    async def read_daemon_tasks(self) -> None:
+        """Take the tasks' records from the daemon's files. Without them, a task that has failed would look finished."""
+        stored, _ = await self._core.pool.run(scan.with_task_files, self._home, self._environ, Fleet())
+        if not self._is_main_engine():
+            self._core.update_fleet(**{name: getattr(stored, name) for name in _TASK_FIELDS})
+
+    def _report_unlisted_terminals(self) -> None:
+        if not self._core.fleet.are_terminals_unknown:
+            message = "the background service does not list its agents, so what is shown may be old"
+            self._core.apply_event(ServiceFailed("rows", message, self._home.clock.now()))
 
     async def wake_agents_with_mail(self, mark_healthy: Callable[[], None]) -> None:
         """Wake the agents that have unread mail, and record why any could not be woken (WAK-01)."""

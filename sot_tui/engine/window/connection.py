@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Self, TypeVar
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.values import Fleet
 
@@ -29,18 +30,21 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-TAKEOVER_SECS = 5.0
-"""How long a command waits for the next engine after one was lost."""
 CLOSE_SECS = 25.0
 """How long a closing dashboard waits for its engine. The bounded steps of a normal stop add up to less."""
+_JOIN_SECS = 5.0
 REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
+
+_NO_ENGINE = "there is no engine"
+_CANCELLED = "you stopped waiting for the background service"
 
 
 class EngineConnection:
     """A dashboard's connection to the engine; implements `engine.client.EngineClient`.
 
-    It can be used before an engine is available. Commands then wait for one.
+    It can be used before an engine is available. Commands wait for one, and are held back while it does not answer.
+    No deadline ends that wait, but the user can.
     """
 
     def __init__(
@@ -77,13 +81,18 @@ class EngineConnection:
         self._transport: Engine | EngineSocketClient | None = None
         """The current engine, or the client of another process's. The UI thread may use only its `fleet`."""
         self._provider: EngineProvider | None = None
+        self._waiting_for = ""
+        """What this window waits for while it has no transport, once that has taken a while."""
         self._notified = False
         # Used on the engine thread only.
-        self._loop = asyncio.new_event_loop()
+        self._loop = SteadyEventLoop()
         self._settled = asyncio.Event()
         """Set once the first engine is available, or it is clear that none will be."""
-        self._available = asyncio.Event()
-        """Set while an engine can take commands."""
+        self._is_connected = False
+        self._held: list[asyncio.Future[str]] = []
+        """One for each command that is held back. Its result is why the command is refused, or "" to send it."""
+        self._may_wait = True
+        """False once the dashboard must exit, whether or not its engine answers."""
         self._closing = asyncio.Event()
         self._released = asyncio.Event()
         """Set by `close` once the engine has stopped, which ends the thread's event loop."""
@@ -160,7 +169,7 @@ class EngineConnection:
                 self.parting_message = self._provider.describe_unfinished_exit() if self._provider else ""
                 return
             self._loop.call_soon_threadsafe(self._released.set)
-            await self._pool.run(lambda: self._thread.join(TAKEOVER_SECS))
+            await self._pool.run(lambda: self._thread.join(_JOIN_SECS))
             self.ended.result()
 
     async def __aenter__(self) -> Self:
@@ -188,6 +197,11 @@ class EngineConnection:
         """Run a command and return its result."""
         return await self._submit_to_engine_thread(self._send_command(command))
 
+    def cancel_waiting(self, *, for_good: bool = False) -> None:
+        """End the commands that wait for an engine which does not answer. With `for_good`, later ones too."""
+        with suppress(RuntimeError):  # the engine has stopped
+            self._loop.call_soon_threadsafe(self._cancel_waiting_commands, for_good)
+
     async def open_viewer(self, row: str) -> TerminalViewer | TerminalUnavailable:
         """Open a live view of a terminal. It talks to the terminal's own process, not to the engine."""
         await self.wait_ready()
@@ -203,8 +217,9 @@ class EngineConnection:
             raise RefusedError("this dashboard is closing") from None
 
     def _refresh_fleet_snapshot(self) -> None:
-        if self._transport is not None:
-            self.fleet = self._transport.fleet
+        fleet = self._transport.fleet if self._transport else self.fleet
+        waiting_for = self._waiting_for
+        self.fleet = fleet._replace(waiting_for=waiting_for) if waiting_for else fleet
 
     def _refresh_fleet_periodically(self) -> None:
         self._refresh_fleet_snapshot()
@@ -237,6 +252,7 @@ class EngineConnection:
                 environ,
                 self._set_transport,
                 self._closing,
+                show_wait=self._show_wait,
                 readonly=self._readonly,
                 why_not_user=self._why_not_user,
             )
@@ -244,6 +260,7 @@ class EngineConnection:
         finally:
             self._set_transport(None)
             self._finished = True
+            self._release_held_commands(_NO_ENGINE)
             self._settled.set()
 
     def _set_transport(self, transport: Engine | EngineSocketClient | None) -> None:
@@ -252,15 +269,49 @@ class EngineConnection:
         With None, commands wait for the next connection, and the last known state stays on screen.
         """
         self._unsubscribe()
+        self._is_connected = transport is not None
         if transport is None:
             self._unsubscribe = lambda: None
-            self._available.clear()
             return
         self._transport = transport
-        self._unsubscribe = transport.subscribe_to_changes(self._notify_ui)
-        self._notify_ui()
-        self._available.set()
+        self._waiting_for = ""
+        self._unsubscribe = transport.subscribe_to_changes(self._on_change)
+        self._on_change()
         self._settled.set()
+
+    def _show_wait(self, waiting_for: str) -> None:
+        self._waiting_for = waiting_for
+        self._on_change()
+
+    def _on_change(self) -> None:
+        self._notify_ui()
+        if self._find_answering_transport():
+            self._release_held_commands("")
+        elif not self._may_wait:
+            self._cancel_waiting_commands(for_good=True)
+
+    def _find_answering_transport(self) -> Engine | EngineSocketClient | None:
+        transport = self._transport
+        return transport if transport and self._is_connected and not transport.fleet.waiting_for else None
+
+    def _is_engine_late(self) -> bool:
+        return bool(self._waiting_for or (self._transport and self._transport.fleet.waiting_for))
+
+    def _release_held_commands(self, refusal: str) -> None:
+        for held in self._held:
+            if not held.done():
+                held.set_result(refusal)
+        self._held.clear()
+
+    def _cancel_waiting_commands(self, for_good: bool) -> None:
+        from sot_tui.engine.window.socket_client import EngineSocketClient  # noqa: PLC0415  (loaded with the engine)
+
+        if for_good:
+            self._may_wait = False
+        if self._is_engine_late():
+            self._release_held_commands(_CANCELLED)
+            if isinstance(self._transport, EngineSocketClient):
+                self._transport.give_up_on_replies()
 
     def _notify_ui(self) -> None:
         """Tell the UI loop that the state changed. At most one call is queued, so none pile up while it is blocked."""
@@ -270,7 +321,8 @@ class EngineConnection:
                 self._ui_loop.call_soon_threadsafe(self._call_listeners)
 
     async def _send_command(self, command: Command[T]) -> T:
-        await self._settled.wait()
+        if refusal := await self._hold_until_engine_answers():
+            return command.build_refusal(refusal)
         if command.is_user_only():
             from sot_tui.caller import user_check  # noqa: PLC0415  (loaded with the engine)
 
@@ -278,10 +330,18 @@ class EngineConnection:
                 user_check.explain_why_caller_is_not_user, self._home, self._environ, self._home.procs.pid()
             ):
                 return command.build_failure(f"this dashboard cannot answer: {reason}")
-        with suppress(TimeoutError):
-            # Between two engines, the command waits for the next. After the last, none will come.
-            async with asyncio.timeout(0 if self._finished else TAKEOVER_SECS):
-                await self._available.wait()
-        if self._transport is None or not self._available.is_set():
-            return command.build_refusal("there is no engine")
-        return await self._transport.run_command(command)
+        while not (transport := self._find_answering_transport()):
+            if refusal := await self._hold_until_engine_answers():
+                return command.build_refusal(refusal)
+        return await transport.run_command(command)
+
+    async def _hold_until_engine_answers(self) -> str:
+        """Return why a command is refused instead, or ""."""
+        if self._find_answering_transport():
+            return ""
+        if self._finished:
+            return _NO_ENGINE
+        if self._is_engine_late() and not self._may_wait:
+            return _CANCELLED
+        self._held.append(self._loop.create_future())
+        return await self._held[-1]

@@ -4,12 +4,15 @@ The process that holds a file lock runs the engine, so no work is done twice. If
 to take the lock at once, and those that fail connect to the winner. This runs on the engine thread, so a dashboard can
 take over even while its terminal is blocked.
 
-A dashboard may be unable to connect because the engine uses another mail folder, has an incompatible version or is
-suspended. It then runs a read-only engine of its own, shows the reason, and keeps retrying.
+A dashboard waits for an engine that is slow or suspended, and says so. It may also be unable to connect, because the
+engine uses another mail folder or has an incompatible version. It then runs a read-only engine of its own, shows the
+reason, and keeps retrying.
 """
 
 from __future__ import annotations
 
+import asyncio
+import os
 from contextlib import asynccontextmanager, closing
 from typing import TYPE_CHECKING
 
@@ -19,20 +22,19 @@ from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
-from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
 from sot_tui.engine.window import socket_client
 from sot_tui.engine.window.socket_client import EngineConnectFailure, EngineSocketClient
 from sot_tui.fleet.values import EngineRole, Fleet
-from sot_tui.wire import client as wire, daemon_lock
+from sot_tui.wire import daemon_lock, waiting
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import AsyncIterator, Callable, Mapping
 
     from sot_tui.comm.home import CommHome
 
 SETTLE_SECS = 2.0
-"""How long the holder of the lock gets to start listening, before this window observes on its own."""
+"""How long the holder of the lock may rest without listening, before this window observes on its own."""
 RACE_SECS = 0.1
 """Pause between attempts to find an engine; a lost one must be replaced within three seconds."""
 RECONNECT_SECS = 1.0
@@ -44,7 +46,8 @@ LOAD_SECS = 3.0
 class EngineProvider:
     """Connects a dashboard to an engine, which runs either in this process or in another one reached by socket.
 
-    Whenever it switches engines, it passes the new one to the `use` callback. It stops when the `closed` event is set.
+    Whenever it switches engines, it passes the new one to the `use` callback. If it has none for a while, it tells
+    `show_wait` what it waits for. It stops when the `closed` event is set.
     """
 
     def __init__(
@@ -54,6 +57,7 @@ class EngineProvider:
         use: Callable[[Engine | EngineSocketClient | None], None],
         closed: asyncio.Event,
         *,
+        show_wait: Callable[[str], None],
         readonly: bool,
         why_not_user: Callable[[CommHome, int], str] | None,
     ) -> None:
@@ -61,6 +65,7 @@ class EngineProvider:
         self._environ = environ
         self._set_transport = use
         self._closed = closed
+        self._show_wait = show_wait
         self._why_not_user = why_not_user or ancestry.explain_why_process_is_not_user
         read_only_reason = get_read_only_reason(home, requested=readonly) if readonly or why_not_user is None else ""
         self._hosting = EngineWriteLock(home, environ, read_only_reason)
@@ -93,35 +98,65 @@ class EngineProvider:
 
     async def _run_or_connect_to_engine(self) -> None:
         """Host the engine if its lock is free, or else be the holder's client. Decide again whenever that is lost."""
-        clock = self._home.clock
-        deadline = clock.monotonic() + SETTLE_SECS
         while not self._closed.is_set():
-            decided = await self._pool.run(self._hosting.try_lock_and_decide_role)
-            if decided.role is not EngineRole.VIEWER:  # it hosts, or may only ever read
+            client = await self._find_engine_and_show_wait()
+            if client is None:
                 async with self._run_local_engine():
                     await self._closed.wait()
                 return
-            client: EngineSocketClient | EngineConnectFailure | None = await self._connect()
             if isinstance(client, EngineConnectFailure):
-                # An engine takes the lock a moment before it listens.
-                is_starting = client.may_start_soon and not self._hosting.is_other_daemon_listening
-                if is_starting and clock.monotonic() < deadline:
-                    await wait_for_event(self._closed, RACE_SECS)
-                    continue
-                client = await self._run_read_only_engine(client.reason)
+                client = None if self._closed.is_set() else await self._run_read_only_engine(client.reason)
             if client is not None:
                 await self._run_as_client(client)
-                deadline = clock.monotonic() + SETTLE_SECS
+
+    async def _find_engine_and_show_wait(self) -> EngineSocketClient | EngineConnectFailure | None:
+        showing = asyncio.create_task(self._show_wait_when_late())
+        try:
+            return await self._find_engine()
+        finally:
+            showing.cancel()
+
+    async def _show_wait_when_late(self) -> None:
+        while True:
+            await asyncio.sleep(socket_client.LATE_SECS)
+            self._show_wait(waiting.describe_wait(await self._pool.run(self._find_lock_holder)))
+
+    async def _find_engine(self) -> EngineSocketClient | EngineConnectFailure | None:
+        """Connect to the holder of the lock. Return None if this window hosts, or may only ever read."""
+        now = asyncio.get_running_loop().time
+        deadline = now() + SETTLE_SECS
+        while True:
+            decided = await self._pool.run(self._hosting.try_lock_and_decide_role)
+            if decided.role is not EngineRole.VIEWER:
+                return None
+            client = await self._connect()
+            # An engine takes the lock before it listens, and on a busy machine long before.
+            may_start = isinstance(client, EngineConnectFailure) and client.may_start_soon
+            if not may_start or self._hosting.is_other_daemon_listening:
+                return client
+            if await self._pool.run(self._is_lock_holder_held_up):
+                deadline = now() + SETTLE_SECS
+            if now() >= deadline or await wait_for_event(self._closed, RACE_SECS):
+                return client
 
     async def _connect(self) -> EngineSocketClient | EngineConnectFailure:
-        # A stopped host accepts nothing, so retries would fill the backlog of its socket.
-        if stopped := await self._pool.run(self._describe_engine_if_suspended):
-            return EngineConnectFailure(stopped)
-        return await socket_client.connect_to_engine(self._home, self._environ, self._hosting.path, self._pool.run)
+        """Connect, however long the engine takes to answer, unless the dashboard closes first."""
+        path = self._hosting.path
+        connect = asyncio.create_task(socket_client.connect_to_engine(self._home, self._environ, path, self._pool.run))
+        close = asyncio.create_task(self._closed.wait())
+        try:
+            await asyncio.wait([connect, close], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            await cancel_and_wait(connect, close)
+        return EngineConnectFailure("this dashboard is closing") if connect.cancelled() else connect.result()
 
-    def _describe_engine_if_suspended(self) -> str | None:
-        pid = daemon_lock.find_current_lock_holder(self._home, self._environ).pid
-        return wire.format_advice_if_engine_suspended(int(pid)) if pid else None
+    def _find_lock_holder(self) -> int:
+        """Return the process that holds the daemon lock, or 0 if that is not known."""
+        return int(daemon_lock.find_current_lock_holder(self._home, self._environ).pid or 0)
+
+    def _is_lock_holder_held_up(self) -> bool:
+        pid = self._find_lock_holder()
+        return pid not in {0, os.getpid()} and processes.is_held_up(pid)
 
     @asynccontextmanager
     async def _run_local_engine(self) -> AsyncIterator[Engine]:

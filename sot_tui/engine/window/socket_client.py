@@ -1,16 +1,18 @@
 """The window client for an engine in another process on this machine.
 
-When the engine is silent or gone, the fleet becomes read-only and gives the reason; `window/host_or_client.py` then
-finds the next engine. A command that was sent but not answered may have run, so it is reported and never retried
-(RES-05).
+It has no deadlines. The kernel closes the socket when the engine ends, so silence only means that it is slow or
+suspended, and the fleet then says so. When the engine is gone, the fleet becomes read-only and
+`window/host_or_client.py` finds the next one. A command that was sent but not answered may have run, so it is reported
+and never retried (RES-05).
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
-from contextlib import suppress
-from functools import cache, partial
+from contextlib import nullcontext, suppress
+from functools import cache
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from sot_tui.base import about, json_values, peers
@@ -27,7 +29,7 @@ from sot_tui.engine.window.window_client import (
 )
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
-from sot_tui.wire import client as wire, versions
+from sot_tui.wire import client as wire, versions, waiting
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -39,20 +41,21 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-HANDSHAKE_SECS = 3.0
-"""Timeout for the handshake and the first fleet, which usually take 0.1 s."""
-RESPONSE_SECS = 60.0
-"""Timeout for a response. It covers the longest lock wait that the user can configure."""
 FETCH_PAUSE_SECS = 0.05
 """Minimum pause between two fetches of the fleet, from a daemon that cannot push it."""
-LATE_SECS = 5.0
-"""When a fleet is this long overdue, the window warns that what it shows may be old."""
+LATE_SECS = 2.0
+"""When an answer or a fleet is this long overdue, the window says that it waits."""
+_GONE = "the engine is gone"
+_GIVEN_UP = "you stopped waiting, but the background service may still do this"
 
 
 @cache
 def _get_app_version_at_startup() -> str:
     """Return the sot-tui version that this dashboard started with. Cached, since an upgrade changes the one on disk."""
     return about.get_package_version()
+
+
+_get_visible_marks = attrgetter("revision", "read_only_reason", "waiting_for")
 
 
 class EngineConnectFailure(NamedTuple):
@@ -71,39 +74,38 @@ async def connect_to_engine(
     An expected failure is returned, not raised. It has `may_start_soon` set if nothing listens yet.
     """
     try:
-        async with asyncio.timeout(HANDSHAKE_SECS):
-            host = await blocking(lambda: names.get_configured_host_name(environ, home.procs))
-            reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
-            client = EngineSocketClient(home, environ, reader, writer, blocking)
-            try:
-                socket = writer.get_extra_info("socket")
-                peers.require_peer_is_same_user(socket)
-                client.why_stopped = partial(wire.format_advice_if_engine_suspended, peers.get_peer_pid(socket))
-                refusal = await client.handshake(host)
-            except BaseException:
-                await client.close()
-                raise
-            if refusal is not None:
-                await client.close()
-                return EngineConnectFailure(sanitize_line(refusal))
-            return client
+        host = await blocking(lambda: names.get_configured_host_name(environ, home.procs))
+        reader, writer = await asyncio.open_unix_connection(path, limit=wire.FRAME_LIMIT + 1)
+        client = EngineSocketClient(home, environ, reader, writer, blocking)
+        try:
+            socket = writer.get_extra_info("socket")
+            peers.require_peer_is_same_user(socket)
+            client.engine_pid = peers.get_peer_pid(socket)
+            refusal = await client.handshake(host)
+        except BaseException:
+            await client.close()
+            raise
+        if refusal is not None:
+            await client.close()
+            return EngineConnectFailure(sanitize_line(refusal))
     except (FileNotFoundError, ConnectionRefusedError, BlockingIOError):
         return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
-    except TimeoutError:
-        return EngineConnectFailure(f"it does not answer within {HANDSHAKE_SECS:g} s")
     except (MachineUnreachable, DaemonRefusal, ValueError) as error:
+        if str(error) == _GONE:
+            return EngineConnectFailure("it has closed the connection", may_start_soon=True)
         return EngineConnectFailure(sanitize_line(f"what it says is not understood: {error}"))
     except OSError as error:
         return EngineConnectFailure(f"{path}: {error.strerror or error}")
     except SotError as error:
         return EngineConnectFailure(error.message)
+    return client
 
 
 class EngineSocketClient(WindowClient):
     """One connection to an engine in another process. Call `handshake` first.
 
     Background tasks read the engine's frames and watch for its silence. `fleet` is the last fleet received, with this
-    window's warnings added, and marked read-only while the engine is silent or gone.
+    window's warnings added, and marked while the engine is silent or gone.
     """
 
     _too_large_message = "frame envelope is {size} bytes; cap is {limit}"
@@ -123,11 +125,12 @@ class EngineSocketClient(WindowClient):
         self._writer = writer
         self.fleet = Fleet()
         """The engine's fleet, plus this window's own warnings."""
-        self.why_stopped: Callable[[], str | None] = lambda: None
-        """Returns a message if the engine's process is known to be stopped, else None."""
+        self.engine_pid = 0
         self._listeners: list[Callable[[], None]] = []
         self._changed = asyncio.Event()
         self._fleet_arrived = asyncio.Event()
+        self._fetching: asyncio.Lock | None = None
+        """Set if the engine cannot push its fleet. Each fetch is a change to the one before, so they take turns."""
         self._decoding_error: json_values.JsonDecodingError | None = None
         self._version_warning = ""
         self._own_warnings: tuple[ServiceFailure, ...] = ()
@@ -144,11 +147,8 @@ class EngineSocketClient(WindowClient):
         Errors become results. A *refusal* means that the command certainly did not run, and a *failure* that it may
         have.
         """
-        stopped = self.why_stopped()
-        if stopped:
-            return command.build_refusal(f"the engine cannot answer: {stopped}")
         try:
-            return await self.decode_result(command, await self.send_command(command))
+            return await self.receive_result(command, await self.send_command(command))
         except UnknownToDaemon as error:
             return command.build_old_engine_refusal(self._version_warning or str(error))
         except DaemonRefusal as error:
@@ -159,6 +159,13 @@ class EngineSocketClient(WindowClient):
             return command.build_failure(error.message)
         except ValueError as error:
             return command.build_failure(f"the answer is not understood: {self._version_warning or error}")
+
+    def give_up_on_replies(self) -> None:
+        """Stop waiting for the commands that were sent, because the user says so."""
+        # A fetch of the fleet must get its reply, or the changes that follow would not fit.
+        if self._fetching and self._fetching.locked():
+            self._disconnect(_GIVEN_UP)
+        self.stop_waiting(MachineUnreachable(_GIVEN_UP))
 
     async def close(self) -> None:
         self._disconnect("it was closed here")
@@ -211,13 +218,6 @@ class EngineSocketClient(WindowClient):
         self._tasks.append(asyncio.create_task(self._warn_while_engine_is_silent(), name="sot-remote-late"))
         return None
 
-    async def request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
-        try:
-            async with asyncio.timeout(RESPONSE_SECS):
-                return await super().request(op, payload)
-        except TimeoutError as error:
-            raise MachineUnreachable(f"the engine did not answer within {RESPONSE_SECS:g} s") from error
-
     def _write(self, data: bytes) -> None:
         self._writer.write(data)
 
@@ -229,7 +229,7 @@ class EngineSocketClient(WindowClient):
             self._decoding_error = error if isinstance(error, json_values.JsonDecodingError) else None
             self._disconnect(f"its fleet is not understood: {error}")
         finally:
-            self._disconnect("the engine is gone")
+            self._disconnect(_GONE)
 
     def _on_stray_line(self, _size: int) -> None:
         self._disconnect("what it says is no frame")
@@ -247,6 +247,7 @@ class EngineSocketClient(WindowClient):
         try:
             await self.wait_for_fleet(self.follow_fleet())
         except UnknownToDaemon:  # releases 5de0a98 and 59f187a cannot push
+            self._fetching = asyncio.Lock()
             await self._fetch_fleet()
             self._tasks.append(asyncio.create_task(self._fetch_after_each_change(), name="sot-remote-fleet"))
         except MachineUnreachable as error:
@@ -264,30 +265,27 @@ class EngineSocketClient(WindowClient):
             self._disconnect(f"its fleet is not understood: {error}")
 
     async def _fetch_fleet(self) -> None:
-        response, text = await self.request_and_collect_reply("tui.state", {})
-        raise_if_refused(response)
-        await self._receive_delta(text)
+        async with self._fetching or nullcontext():
+            response, text = await self.request_and_collect_reply("tui.state", {})
+            raise_if_refused(response)
+            await self._receive_delta(text)
+
+    async def _ask_for_revision(self) -> int:
+        if self._fetching is None:
+            return await super()._ask_for_revision()
+        await asyncio.shield(self._fetch_fleet())  # a change that is fetched and not applied would be lost
+        return self._received.revision
 
     async def _warn_while_engine_is_silent(self) -> None:
-        """Mark the fleet as read-only while the engine sends none, and disconnect after `RESPONSE_SECS`.
-
-        Rounds are counted instead of clock time, so that the time for which this process is suspended is ignored.
-        """
-        overdue = 0
+        """Say in the fleet what this window waits for, while the engine sends none."""
         while True:
             self._fleet_arrived.clear()
-            await wait_for_event(self._fleet_arrived, 1 if overdue else fleet_deltas.LOCAL_HEARTBEAT_SECS + 1)
-            overdue = 0 if self._fleet_arrived.is_set() else overdue + 1
-            if overdue >= RESPONSE_SECS:
-                self._disconnect(f"the engine did not answer within {RESPONSE_SECS:g} s")
+            secs = LATE_SECS if self.fleet.waiting_for else fleet_deltas.LOCAL_HEARTBEAT_SECS + LATE_SECS
+            has_arrived = await wait_for_event(self._fleet_arrived, secs)
             if self.lost.is_set():
                 return
-            stopped = self.why_stopped() if overdue else None
-            if stopped:
-                self._publish_fleet(f"the engine cannot answer: {stopped}")
-            elif overdue >= LATE_SECS:
-                late = f"the engine has not answered for {LATE_SECS:g} s"
-                self._publish_fleet(f"{late}: what is shown may be old, and nothing is written")
+            if not has_arrived:
+                self._publish_fleet(waiting_for=waiting.describe_wait(self.engine_pid))
 
     def _disconnect(self, reason: str) -> None:
         """End the connection, and fail every pending request."""
@@ -298,15 +296,15 @@ class EngineSocketClient(WindowClient):
         self._received = self._received._replace(revision=self._received.revision + 1)
         self._publish_fleet(sanitize_line(f"{reason}; this dashboard takes over, or joins the one that does"))
 
-    def _publish_fleet(self, why_read_only: str | None = None) -> None:
+    def _publish_fleet(self, why_read_only: str | None = None, waiting_for: str = "") -> None:
         """Expose the latest state received from the engine as `fleet`, and notify the listeners if it has changed."""
         before = self.fleet
-        fleet = self._received
+        fleet = self._received._replace(waiting_for=waiting_for) if waiting_for else self._received
         if self._own_warnings:
             fleet = fleet._replace(service_failures=fleet.service_failures + self._own_warnings)
         if why_read_only is not None:
             fleet = fleet._replace(role=EngineRole.VIEWER, read_only_reason=why_read_only)
         self.fleet = fleet
-        if (fleet.revision, fleet.read_only_reason) != (before.revision, before.read_only_reason):
+        if _get_visible_marks(fleet) != _get_visible_marks(before):
             for changed in tuple(self._listeners):
                 changed()

@@ -9,6 +9,7 @@ import asyncio
 import json
 import math
 from abc import ABC, abstractmethod
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
@@ -82,6 +83,8 @@ class WindowClient(ABC):
         self._has_fleet = asyncio.Event()
         self._delta_parts: list[str] = []
         """The parts received so far of a change that did not fit into one frame."""
+        self._awaited_revisions: dict[asyncio.Event, int] = {}
+        """For each command that waits for its effect, the revision of the fleet that shows it."""
 
     # -- the fleet -----------------------------------------------------------------------------------------------------
 
@@ -114,6 +117,9 @@ class WindowClient(ABC):
         self._has_fleet.set()
         if not self.lost.is_set():
             self._on_fleet()
+        for has_arrived, revision in self._awaited_revisions.items():
+            if self._received.revision >= revision:
+                has_arrived.set()
 
     def _apply_delta(self, delta: Any) -> Fleet:
         return fleet_deltas.apply_fleet_delta(self._received, delta)
@@ -130,11 +136,34 @@ class WindowClient(ABC):
         request = {"command": command.spec.name, "json": fields}
         return await self.request_and_collect_reply("tui.do", {**request, "once": once} if once else request)
 
-    async def decode_result(self, command: Command[T], reply: CollectedReply) -> T:
-        """Return a command's result. Raises DaemonRefusal, or ValueError if the reply is malformed."""
+    async def receive_result(self, command: Command[T], reply: CollectedReply) -> T:
+        """Return a command's result once the fleet shows its effect, which travels separately and may come later.
+
+        Raises DaemonRefusal, or ValueError if the reply is malformed.
+        """
         raise_if_refused(reply.response)
         convert = partial(json_values.decode_value, command.spec.result, lenient=True)
-        return cast("T", await self._decode(reply.text, convert))
+        result = cast("T", await self._decode(reply.text, convert))
+        if command.needs_write_access():
+            with suppress(MachineUnreachable):  # the result holds even if no fleet will show it
+                revision = reply.response.payload.get("revision")
+                await self._wait_for_revision(revision if isinstance(revision, int) else await self._ask_for_revision())
+        return result
+
+    async def _ask_for_revision(self) -> int:
+        """Return the revision of the daemon's fleet. Up to release 0.6, the reply to a command does not state it."""
+        revision = (await self.request("tui.state", {})).get("revision")
+        return revision if isinstance(revision, int) else 0
+
+    async def _wait_for_revision(self, revision: int) -> None:
+        if self.lost.is_set() or self._received.revision >= revision:
+            return
+        has_arrived = asyncio.Event()
+        self._awaited_revisions[has_arrived] = revision
+        try:
+            await has_arrived.wait()
+        finally:
+            del self._awaited_revisions[has_arrived]
 
     async def _decode(self, text: str, convert: Callable[[Any], T]) -> T:
         return convert(json.loads(text))
@@ -154,7 +183,7 @@ class WindowClient(ABC):
         self._write_frame(0, "evt", op, payload)
 
     async def request(self, op: str, payload: Mapping[str, Any]) -> dict[str, Any]:
-        """Send a request and wait for its response. A subclass may add a timeout."""
+        """Send a request and wait for its response."""
         return await self.send_request(op, payload)
 
     async def request_and_collect_reply(self, op: str, payload: Mapping[str, Any]) -> CollectedReply:
@@ -187,12 +216,18 @@ class WindowClient(ABC):
         if not self.lost.is_set():
             self.error = MachineUnreachable(sanitize_line(reason, 200)) if isinstance(reason, str) else reason
             self.lost.set()
-            for response in self._pending.values():
-                if not response.done():
-                    response.set_exception(self.error)
-                    response.exception()  # mark it as retrieved: nobody waits for a ping
-            self._pending.clear()
+            self.stop_waiting(self.error)
         return self.error
+
+    def stop_waiting(self, error: MachineUnreachable) -> None:
+        """Fail every request that has no response yet. The daemon may still carry them out."""
+        for response in self._pending.values():
+            if not response.done():
+                response.set_exception(error)
+                response.exception()  # mark it as retrieved: nobody waits for a ping
+        self._pending.clear()
+        for has_arrived in self._awaited_revisions:
+            has_arrived.set()
 
     async def _read_frames(self, reader: asyncio.StreamReader) -> None:
         """Handle the daemon's frames in order until its stream ends. Raises ValueError or OSError."""

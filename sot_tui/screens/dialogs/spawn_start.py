@@ -67,7 +67,7 @@ class AgentStarter:
         result = await self._request_start(request)
         if result.succeeded:
             await remember_prompt(request.task)
-            return await self._announce_start(result, result.worktree or request.root)
+            return self._announce_start(result, result.worktree or request.root)
         error = await self._prepare_retry(request, result)
         if result.code == REPLY_LOST:  # trying again could start a second agent
             self._machine.show_error(error.message)
@@ -145,15 +145,14 @@ class AgentStarter:
             form.keeps_worktree = False
         return explain_start_failure(result, request, occupant, suggestions.folders, machine.name)
 
-    async def _announce_start(self, result: StartRowResult, folder: str) -> str:
-        """Name the new agent, wait until it is listed, and return its id."""
+    def _announce_start(self, result: StartRowResult, folder: str) -> str:
+        """Name the new agent, say that it has started, and return its id."""
         machine = self._machine
         key = make_terminal_agent_id(result.row)
         reset_form(machine.dashboard, self._form.agent)
         name = self._form.name.strip()
         if name:
             machine.update_agent_marks(key, name=name)
-        await machine.wait_until_terminal_listed(result.row)
         line = machine.find_agent_list_entry(key)
         started = f"Started {line.caption_in_folder if line else 'an agent'}"
         if result.warnings:

@@ -106,7 +106,6 @@ async def _start_agent_resuming_conversation(
     if not result.succeeded:
         machine_state.show_error(result.message)
         return ""
-    await machine_state.wait_until_terminal_listed(result.row)
     machine_state.show_success(
         f"{'Forked' if past.fork else 'Resumed'} the conversation in "
         f"{_abbreviate_home(screen, result.worktree or request.root)}"

@@ -87,7 +87,6 @@ async def reject(state: MachineState, line: AgentListEntry) -> bool:
     if not outcome.succeeded:
         state.show_error(f"{line.caption} is not rejected. {outcome.message}")
         return False
-    await state.poll_briefly_until_true(lambda: is_rejected(state.find_agent_list_entry(line.identity)))
     return True
 
 
@@ -114,13 +113,11 @@ async def take_back(state: MachineState, line: AgentListEntry) -> bool:
             return False
     else:
         unmark(state, line)
-
-    def is_open_again() -> bool:
+        if sending := state.dashboard.decisions_being_sent.get(line.identity):
+            await asyncio.wait([sending])
         current = state.find_agent_list_entry(line.identity)
-        return current is None or not (is_accepted(current) or is_rejected(current))
-
-    if not await state.poll_briefly_until_true(is_open_again):
-        return False
+        if current and is_accepted(current):
+            return False
     state.show_success(f"{line.caption} is no longer {'rejected' if was_rejected else 'accepted'}")
     return True
 
@@ -172,20 +169,13 @@ async def _hand_over_mark(state: MachineState, line: AgentListEntry) -> None:
     """
     machine = state.dashboard.get_machine(line)
     outcome = await machine.client.run_command(AcceptTask(line.agent.id, line.mark.accepted_version))
-    if outcome.succeeded:  # the reply of another process can be ahead of its fleet
-        await machine.poll_briefly_until_true(lambda: _has_stored(machine, line))
-    elif machine.outage:
-        return
-    else:
+    if not outcome.succeeded:
+        if machine.outage:
+            return
         machine.show_error(f"{line.caption} is not accepted. {outcome.message}")
     current = state.find_agent_list_entry(line.identity)
     if current and current.mark.accepted == line.mark.accepted:
         state.update_agent_marks(line.identity, accepted="")
-
-
-def _has_stored(machine: MachineState, line: AgentListEntry) -> bool:
-    decision = machine.fleet.decisions.get(line.agent.task_id)
-    return decision is not None and decision != line.agent.decision
 
 
 async def _take_back(state: MachineState, line: AgentListEntry, earlier: asyncio.Task[None] | None) -> None:

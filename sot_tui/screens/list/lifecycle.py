@@ -67,7 +67,7 @@ async def open_shell(
     # From a side shell, the new shell opens beside the same agent.
     beside = (row.beside or row.id) if row else agent.work_folder
     outcome = await machine_state.client.run_command(OpenShell(beside, size))
-    if outcome.succeeded and await machine_state.wait_until_terminal_listed(outcome.row):
+    if outcome.succeeded and outcome.row in machine_state.fleet.rows:
         focus.enter_shell(machine_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)), origin)
     else:
         # What the user typed ahead was meant for the shell, and must not act on the list.

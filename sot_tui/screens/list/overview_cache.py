@@ -27,7 +27,7 @@ AHEAD_SECS = 20
 _BATCH_SIZE = 100
 _BATCH_COUNT = 10
 """In a long list, each batch of entries looks ahead one second less than the last, so that they expire in turn."""
-_UNUSED_FIELDS = ("registry", "lock", "revision", "event_count", "last_turn_number")
+_UNUSED_FIELDS = ("registry", "lock", "revision", "event_count", "last_turn_number", "waiting_for")
 """Fields of the snapshot that change often and that no entry reads."""
 _WAITS_FOR_OTHERS = frozenset({Cause.WAIT, Cause.ANSWER, Cause.DEAD_END})
 """With these causes, a task's phase depends on whether other agents can still move."""

@@ -82,7 +82,6 @@ class PaneActions(ActionGroup):
             if not outcome.succeeded:
                 machine.show_command_result(outcome)
                 return
-            await machine.poll_briefly_until_true(self.selection.can_type_into_terminal)
             if self.selection.identity == line.identity:
                 self.terminal.enter_terminal()
 

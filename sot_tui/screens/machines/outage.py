@@ -21,6 +21,10 @@ def describe_machines_with_stale_data(dashboard: DashboardState) -> list[str]:
     for name, state in dashboard.machines.items():
         if state.outage:
             problems.append(state.outage.format_short_status(now))
+        elif state.fleet.waiting_for:
+            problems.append("waiting for the service")
+        elif state.fleet.are_terminals_unknown:
+            problems.append(f"{name}: agents unknown" if name else "agents unknown")
         # This machine has the empty name, and is left out here.
         elif name and state.fleet.registry.status is RegistryReadStatus.UNREADABLE:
             problems.append(f"{name}: address book unreadable")

@@ -261,7 +261,6 @@ class LandingDialog(YesNoDialog[bool]):
             self._error = outcome.message
             self._update_display()
             return
-        await machine_state.poll_briefly_until_true(lambda: self._find_merge_in_batch(command.batch) is not None)
         self._follow_batch(command.batch)
 
     def _follow_batch(self, batch: str) -> None:

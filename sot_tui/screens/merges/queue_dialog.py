@@ -342,7 +342,6 @@ class MergeQueueDialog(Dialog[None]):
                 return
             machine.show_command_result(outcome)
             if outcome.succeeded:
-                await machine.poll_briefly_until_true(lambda: machine.fleet.merges.get(merge.id) != merge)
                 self.refresh_from_agent_snapshot()
                 failures = (key for key, other in self._merges.items() if other.merge.state is MergeState.FAILED)
                 self._list.select_key(next(failures, ""))
@@ -367,9 +366,7 @@ class MergeQueueDialog(Dialog[None]):
         item = self._selected_merge
         if item:
             machine, merge = item
-            outcome = await machine.client.run_command(DismissFinishedMerge(merge.id))
-            machine.show_command_result(outcome)
-            await machine.poll_briefly_until_true(lambda: not outcome.succeeded or merge.id not in machine.fleet.merges)
+            await machine.run_and_report(DismissFinishedMerge(merge.id))
 
     def action_merge(self) -> None:
         item = self._selected_merge

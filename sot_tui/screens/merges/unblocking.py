@@ -21,18 +21,12 @@ async def unblock(machine: MachineState, line: AgentListEntry) -> tuple[Step, Co
     if result.error:
         return Step.NONE, CommandOutcome.failure(result.error)
     if result.send_back is None:
-        await machine.poll_briefly_until_true(lambda: not _is_still_blocked(machine, line))
         return Step.MOVE, CommandOutcome(succeeded=True, message=result.message)
     is_move = line.task_status is not None and line.task_status.step is Step.MOVE
     reason = "It does not apply without the rejected work. " if is_move else ""
     machine.show_success(f"{reason}Sending it back …")  # an agent that rests takes some seconds to resume
     outcome = await _send_back(machine, result.send_back)
     return Step.SEND_BACK, CommandOutcome(outcome.succeeded, reason + outcome.message)
-
-
-def _is_still_blocked(machine: MachineState, line: AgentListEntry) -> bool:
-    current = machine.find_agent_list_entry(line.identity)
-    return current is not None and current.is_blocked
 
 
 async def _send_back(machine: MachineState, task: TaskToSendBack) -> CommandOutcome:

@@ -479,10 +479,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             self._error = f"Not planned: {plan.message}"
             self._redraw()
             return
-        first_id = plan.tasks[0].id
-        # The agent list can select the task only once it has arrived there.
-        await machine_state.poll_briefly_until_true(lambda: first_id in machine_state.fleet.planned_tasks)
         count = len(plan.tasks)
         message = f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task"
         machine_state.show_success(message)
-        self.dismiss(first_id)
+        self.dismiss(plan.tasks[0].id)

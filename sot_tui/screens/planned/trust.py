@@ -48,7 +48,6 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
     if not result.succeeded:
         machine.show_error(result.message)
         return ""
-    await machine.wait_until_terminal_listed(result.row)
     machine.show_success(f"{advice}, then press {key_label_for('new_agent')}: your tasks are kept in the form")
     return make_terminal_agent_id(result.row)
 

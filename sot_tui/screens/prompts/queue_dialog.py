@@ -251,9 +251,7 @@ class PromptQueueDialog(Dialog[None]):
         Later key presses wait until the new order is shown, so that they do not repeat the same move.
         """
         outcome = await self.machine_state.client.run_command(ReorderQueuedPrompt(prompt_id, position))
-        if outcome.succeeded:
-            await self.machine_state.poll_briefly_until_true(lambda: self._selected_index in {position, None})
-        else:
+        if not outcome.succeeded:
             self.machine_state.show_command_result(outcome)
 
     def action_send_when(self) -> None:

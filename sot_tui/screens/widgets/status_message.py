@@ -41,6 +41,8 @@ def choose_status_message(
         age = dashboard.now() - dashboard.last_outcome_at
         if 0 <= age < MESSAGE_SECS:
             return dashboard.last_outcome
+    if machine.fleet.waiting_for:
+        return CommandOutcome.failure(describe_wait(machine.fleet))
     if machine.fleet.service_failures:
         return CommandOutcome.failure(_describe_service_failures(machine.fleet))
     if dashboard.key_warnings:
@@ -48,6 +50,10 @@ def choose_status_message(
         more = f" · {len(rest)} more: run sot-tui doctor" if rest else ""
         return CommandOutcome(succeeded=False, message=first + more)
     return _find_status_message_for_list(dashboard) if in_list else None
+
+
+def describe_wait(fleet: Fleet) -> str:
+    return f"{fleet.waiting_for}. What is shown may be old. What you do goes on once it answers; Esc cancels that"
 
 
 def _describe_service_failures(fleet: Fleet) -> str:

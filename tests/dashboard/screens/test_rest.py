@@ -47,7 +47,7 @@ def test_only_the_entry_of_the_changed_agent_is_rebuilt(worked_out):
     assert worked_out == ["Notes-box"]
 
 
-UNUSED_FIELDS = {"registry", "lock", "revision", "event_count", "last_turn_number"}
+UNUSED_FIELDS = {"registry", "lock", "revision", "event_count", "last_turn_number", "waiting_for"}
 
 
 def test_list_is_kept_if_only_fields_that_it_does_not_read_change():

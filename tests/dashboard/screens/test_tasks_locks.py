@@ -18,6 +18,7 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import IDLE, wait_for_screen
 from tests.support.screens.real_engine import hold_lock, joined_dashboard, kill, put_entries
+from tests.support.screens.transports import either_transport, over_both_transports
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from tests.support.screens.real_engine import OpenDashboard
 
+__all__ = ["either_transport"]
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 ROOMY = (160, 40)
 """Where every key has its place in the key line."""
@@ -54,6 +56,7 @@ async def open_dialog(opened: OpenDashboard, way: str) -> LockRecoveryDialog:
 
 
 @pytest.mark.parametrize("way", ["the key twice", "the buttons by keys", "the mouse"])
+@over_both_transports
 async def test_recovered_lock_of_a_dead_holder_is_gone_and_the_next_write_succeeds(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:

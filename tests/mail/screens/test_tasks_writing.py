@@ -21,12 +21,14 @@ from tests.support.screens.mail_fixtures import (
     wait_for_screen,
 )
 from tests.support.screens.real_engine import joined_dashboard, put_entries
+from tests.support.screens.transports import either_transport, over_both_transports
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from tests.support.screens.real_engine import OpenDashboard
 
+__all__ = ["either_transport"]
 ROOMY = (200, 40)
 """Where every key has its place in the key line."""
 WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
@@ -49,6 +51,7 @@ async def refused(opened: OpenDashboard, handle: str, text: str) -> None:
 
 
 @WAYS
+@over_both_transports
 async def test_new_message_goes_to_the_chosen_recipient_and_shows_the_protocols_line(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -115,6 +118,7 @@ async def test_message_that_cannot_be_sent_says_why_and_stays_unchanged(comm_hom
 
 
 @WAYS
+@over_both_transports
 async def test_closed_draft_is_kept_counted_and_can_be_resumed(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:

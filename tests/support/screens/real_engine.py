@@ -7,7 +7,7 @@ import os
 import subprocess
 import sys
 import time
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from typing import TYPE_CHECKING, NamedTuple
 from unittest.mock import patch
 
@@ -21,6 +21,7 @@ from sot_tui.engine.core import LAST_SEEN_SECS, TICK_SECS
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
+from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.screens.actions import format_key
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs import yes_no
@@ -28,6 +29,7 @@ from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
+from tests.support.polling import eventually
 from tests.support.screens.pilot import render_screen_lines
 
 if TYPE_CHECKING:
@@ -41,6 +43,8 @@ if TYPE_CHECKING:
 HOST = "box"
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """How long to wait for a condition. This only ends a hung test."""
+USES_SOCKET = False
+"""Whether dashboards reach their engine over its socket. `transports.py` sets it."""
 _LOCK_HOLDER_PROGRAM = (
     "import sys, time; from sot_tui.comm import registry_lock; from sot_tui.comm.home import CommHome; "
     "held = registry_lock.acquire_registry_lock(CommHome(sys.argv[1]), registry_lock.RegistryLockTimeout.RULED); "
@@ -70,7 +74,7 @@ class OpenDashboard(NamedTuple):
 
     @property
     def fleet(self) -> Fleet:
-        return self.engine.fleet
+        return self.app.machine_state.fleet
 
     @property
     def nav(self) -> AgentListScreen:
@@ -161,15 +165,27 @@ async def dashboard(
 ) -> AsyncIterator[OpenDashboard]:
     """Open a dashboard on the comm home at `path`."""
     home = CommHome(str(path))
-    async with Engine(
-        home, {**os.environ, "SOT_SELF_HOST": HOST}, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git
-    ) as engine:
-        app = SotApp(engine)
+    environ = {**os.environ, "SOT_SELF_HOST": HOST}
+    async with (
+        Engine(home, environ, tick_s=tick_s, stamp_s=stamp_s, reads_git=reads_git) as engine,
+        _connect(engine, home, environ) if USES_SOCKET else nullcontext(engine) as client,
+    ):
+        app = SotApp(client)
         async with app.run_test(size=size, notifications=True) as pilot:
             opened = OpenDashboard(home, engine, app, pilot)
-            await opened.until(lambda: engine.fleet.registry.status.value != "not read yet", "the first registry read")
+            await opened.until(lambda: client.fleet.registry.status.value != "not read yet", "the first registry read")
             with patch.object(yes_no, "REACTION_SECS", 0.0):  # a pilot sees a question at once
                 yield opened
+
+
+@asynccontextmanager
+async def _connect(engine: Engine, home: CommHome, environ: Mapping[str, str]) -> AsyncIterator[EngineConnection]:
+    """Connect as the second dashboard of a machine does."""
+    async with asyncio.timeout(DEADLINE_SECS):
+        await engine.serving.wait()
+    async with EngineConnection(home, environ) as connection:
+        await eventually(lambda: engine.windows and connection.fleet.revision, "the fleet over the socket")
+        yield connection
 
 
 @asynccontextmanager

@@ -39,7 +39,6 @@ async def main():
         assert (await engine.run_command(command)).succeeded
     await engine.close()
 
-socket_client.HANDSHAKE_SECS = 60
 asyncio.run(main())
 """
 

@@ -15,6 +15,7 @@ from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
+from tests.support.screens.transports import either_transport, over_both_transports
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
     from tests.terminals.rows.real_rows import RowManagerFactory
 
+__all__ = ["either_transport"]
 pytestmark = [pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]
 BASH = ("/bin/bash", "--norc", "--noprofile", "-i")
 LOG = """
@@ -126,6 +128,7 @@ def logger(path: Path, modes: str = "") -> tuple[str, ...]:
     return (sys.executable, "-I", str(script), modes)
 
 
+@over_both_transports
 async def test_opened_row_echoes_input_and_has_the_size_of_the_panel(comm_home: Path) -> None:
     """Enter opens the row's live screen, and keys then go to the agent."""
     async with rowed(comm_home, *BASH) as one:

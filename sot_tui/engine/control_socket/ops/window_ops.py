@@ -199,7 +199,8 @@ async def get_fleet_delta(context: OpContext, request: OpRequest) -> OpReply:
 async def run_command(context: OpContext, request: OpRequest) -> OpReply:
     """Check the caller's permission, run its command and return the result.
 
-    A dashboard sends the command's fields as a JSON string, and gets the result as one too.
+    A dashboard sends the command's fields as a JSON string, and gets the result as one too. It also gets the revision
+    of a fleet that shows the command's effect.
     """
     name = request.get_string("command")
     command_type = COMMANDS.get(name)
@@ -225,8 +226,12 @@ async def run_command(context: OpContext, request: OpRequest) -> OpReply:
     outcome = await _run_command_for_peer(context, request.peer, command, origin)
     if not text:
         return OpReply({"ok": True, "outcome": json_values.encode_value(outcome)})
-    result = await _encode_command_result_as_json(context, outcome)
-    return OpReply({"ok": True, **split_reply_and_return_first_part(request.peer, result)})
+    return _build_result_reply(context, request.peer, await _encode_command_result_as_json(context, outcome))
+
+
+def _build_result_reply(context: OpContext, peer: PeerConnection, result: str) -> OpReply:
+    revision = context.client.fleet.revision
+    return OpReply({"ok": True, "revision": revision, **split_reply_and_return_first_part(peer, result)})
 
 
 def get_command_id(request: OpRequest) -> str:
@@ -255,7 +260,7 @@ async def _run_command_at_most_once(
         receipt = RemoteCommandOutcome(CommandRunStatus.RAN, await _encode_command_result_as_json(context, outcome))
     finally:
         pending.set_result(receipt)
-    return OpReply({"ok": True, **split_reply_and_return_first_part(request.peer, receipt.result)})
+    return _build_result_reply(context, request.peer, receipt.result)
 
 
 async def _run_command_for_peer(

@@ -21,6 +21,7 @@ from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
 from tests.support.screens.mail_fixtures import STALE, body, mail_to, wait_for_screen
 from tests.support.screens.real_engine import entry, joined_dashboard, put_entries
+from tests.support.screens.transports import either_transport, over_both_transports
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from tests.support.screens.real_engine import OpenDashboard
 
+__all__ = ["either_transport"]
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
@@ -108,6 +110,7 @@ async def test_selection_moved_by_keys_stays_visible_and_marks_nothing_as_viewed
 
 
 @SIZES
+@over_both_transports
 async def test_click_clears_done_and_shows_the_detail_at_each_screen_width(
     comm_home: Path, size: tuple[int, int]
 ) -> None:
@@ -194,6 +197,7 @@ async def test_next_cycles_through_those_who_need_the_user_and_marks_none_as_vie
 
 
 @WAYS
+@over_both_transports
 async def test_snooze_is_saved_can_be_undone_and_explains_a_refusal(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:

@@ -318,7 +318,6 @@ async def test_fleet_of_many_frames_is_fetched_only_if_it_cannot_be_pushed(comm_
 
 async def test_window_reports_a_malformed_first_fleet(comm_home, pool, monkeypatch):
     monkeypatch.setattr(window_ops, "_encode_fleet_delta", lambda *_: '{"agents":3}')
-    monkeypatch.setattr(socket_client, "HANDSHAKE_SECS", DEADLINE_SECS)
     async with engine_at(home := put_entries(comm_home)) as engine:
         await eventually(engine.serving.is_set, "the socket")
         failure = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
@@ -345,9 +344,27 @@ async def test_window_warns_until_a_silent_engine_answers(comm_home, pool, monke
     monkeypatch.setattr(socket_client, "LATE_SECS", 1)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         at.client._writer.transport.pause_reading()
-        await eventually(lambda: "what is shown may be old" in at.client.fleet.read_only_reason, "the warning")
+        await eventually(lambda: at.client.fleet.waiting_for, "the warning")
         at.client._writer.transport.resume_reading()
-        await eventually(lambda: at.client.fleet.role is EngineRole.HOST, "its end")
+        await eventually(lambda: not at.client.fleet.waiting_for, "its end")
+
+
+@pytest.mark.parametrize("daemon", ["current", "without revisions in replies", "without pushes"])
+@pytest.mark.as_user
+async def test_fleet_shows_each_command_when_its_reply_is_returned(comm_home, pool, monkeypatch, daemon):
+    async def refuse(_context, request):
+        return OpReply({"error": f"unknown op: {request.op}"})
+
+    if daemon != "current":
+        monkeypatch.setattr(window_ops, "_build_result_reply", lambda _, __, text: OpReply({"ok": True, "json": text}))
+    if daemon == "without pushes":
+        monkeypatch.setattr(window_ops, "start_pushing_fleet_changes", refuse)
+    async with client_of("socket", put_entries(comm_home), pool) as at:
+        stale = 0
+        for is_away in (True, False) * (100 if daemon == "current" else 10):
+            assert (await at.client.run_command(SetAwayMode(is_away))).succeeded
+            stale += at.client.fleet.is_away != is_away
+        assert stale == 0
 
 
 async def test_window_whose_process_is_not_the_users_is_refused(comm_home: Path, pool: GrowingThreadPool) -> None:

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import machine_name, paths, processes
 from sot_tui.caller import user_check
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.client import SendPrompt, SetAwayMode
+from sot_tui.engine.client import DeleteDraft, SendPrompt
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import foreground, hosting
 from sot_tui.engine.window import connection, host_or_client, socket_client
@@ -21,6 +21,7 @@ from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.support.fake_session import MachineWithAncestors
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.in_process_daemon import FakeEngine, daemon as serve
+from tests.support.polling import eventually
 
 pytestmark = pytest.mark.guard
 
@@ -118,7 +119,6 @@ def test_remote_or_suspended_window_cannot_take_over(monkeypatch, remote, is_sto
 
 
 async def test_window_sends_no_prompt_if_an_agent_runs_it_or_its_engine_is_gone(home, monkeypatch):
-    monkeypatch.setattr(connection, "TAKEOVER_SECS", 0)
     monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "it runs below Aider")
     window = connection.EngineConnection(home, os.environ)
     engine = FakeEngine(home)
@@ -127,13 +127,13 @@ async def test_window_sends_no_prompt_if_an_agent_runs_it_or_its_engine_is_gone(
         assert "Aider" in (await window._send_command(SendPrompt("api", "go on"))).message
         monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "")
         window._set_transport(None)
+        window._finished = True
         assert "no engine" in (await window._send_command(SendPrompt("api", "go on"))).message
     finally:
         await window.close()
     assert not engine.commands
 
 
-@pytest.mark.shorten(socket_client, HANDSHAKE_SECS=600)
 async def test_window_does_not_connect_to_an_engine_that_serves_another_message_folder(home):
     async with serve(home._replace(path="/elsewhere"), why_not_user=lambda *_: "") as served:
         environ = {**os.environ, "SOT_SELF_HOST": "renamed"}
@@ -143,23 +143,26 @@ async def test_window_does_not_connect_to_an_engine_that_serves_another_message_
     assert result.reason == "it serves the message folder /elsewhere"
 
 
-async def test_window_reports_a_stopped_or_silent_engine_and_sends_nothing(home, monkeypatch):
-    async def time_out(*_):
-        assert len(warnings) < 100
-
-    monkeypatch.setattr(socket_client, "wait_for_event", time_out)
-    written = []
-    warnings = []
-    writer = SimpleNamespace(write=written.append, transport=SimpleNamespace(abort=int), wait_closed=time_out)
-    client = socket_client.EngineSocketClient(home, os.environ, asyncio.StreamReader(), writer, asyncio.to_thread)
-    client.why_stopped = lambda: "it is stopped"
-    assert "it is stopped" in (await client.run_command(SetAwayMode(True))).message
-    client.why_stopped = lambda: warnings.append(client.fleet.read_only_reason)
-    await client._warn_while_engine_is_silent()
-    await client.close()
-    assert not written
-    assert "may be old" in warnings[-1]
-    assert "did not answer" in client.fleet.read_only_reason
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_command_is_held_back_from_a_silent_engine_until_it_answers_or_the_user_cancels(home, is_cancelled):
+    window = connection.EngineConnection(home, os.environ)
+    window._loop.close()
+    window._loop = asyncio.get_running_loop()
+    engine = FakeEngine(home)
+    answering = engine.fleet
+    engine.fleet = answering._replace(waiting_for="Waiting")
+    window._set_transport(engine)
+    sending = asyncio.create_task(window._send_command(DeleteDraft("slot")))
+    await eventually(lambda: window._held)
+    assert not engine.commands
+    if is_cancelled:
+        window.cancel_waiting()
+        assert (await sending).message.startswith("you stopped waiting")
+    engine.fleet = answering
+    window._on_change()
+    await sending
+    window._pool.close()
+    assert len(engine.commands) == (0 if is_cancelled else 1)
 
 
 async def test_registry_writes_paused_by_two_dialogs_wait_for_both(core):

@@ -113,7 +113,7 @@ async def test_terminals_of_a_connection_are_closed_when_it_ends():
 async def run_window(home):
     """Run a window that is closed as soon as it has an engine."""
     closed = asyncio.Event()
-    options = {"readonly": False, "why_not_user": lambda *_: ""}
+    options = {"show_wait": print, "readonly": False, "why_not_user": lambda *_: ""}
     await host_or_client.EngineProvider(home, os.environ, lambda _: closed.set(), closed, **options).run(None)
 
 
