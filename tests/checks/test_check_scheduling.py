@@ -41,10 +41,11 @@ from tests.planned.stand_ins import (
     make_agent,
     make_queue,
 )
+from tests.support.polling import eventually
 from tests.support.simulated_engine import settle
 
 __all__ = ["checks", "commands", "engine"]
-pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0)]
+pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0.01)]
 
 
 async def test_finished_turn_is_checked_once_in_the_environment_of_its_agent(checks):
@@ -149,7 +150,7 @@ async def test_result_is_saved_before_it_is_shown(engine, checks):
 async def test_check_waits_for_a_merge_in_its_project(checks):
     assert (await checks.show(**MERGE), checks.runs) == (CHECKING, [])
     await checks.show(merges={"1": MERGE["merges"]["1"]._replace(repository="/src/other")})
-    assert checks.running
+    await eventually(lambda: checks.running, "the check")
 
 
 @pytest.mark.parametrize(("projects", "running"), [("aab", 2), ("aaa", 1), ("abc", 2)])

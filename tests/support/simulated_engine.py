@@ -21,7 +21,7 @@ from tests.support.fake_system import EPOCH, JumpingClock
 _MAX_JUMPS = 20_000
 """Ends a test that waits in vain while a service polls."""
 _CLOCK_RESOLUTION_SECS = 1e-6
-_SETTLE_ROUNDS = 150
+_MOST_ROUNDS = 100_000
 
 
 async def run_inline(function, /, *args, **kwargs):
@@ -32,8 +32,12 @@ async def run_inline(function, /, *args, **kwargs):
 
 async def settle():
     """Let the other tasks run until they wait for a timer or an event. No simulated time passes."""
-    for _ in range(_SETTLE_ROUNDS):
+    ready = asyncio.get_running_loop()._ready
+    for _ in range(_MOST_ROUNDS):
         await asyncio.sleep(0)
+        if not ready:
+            return
+    raise AssertionError(f"the tasks never came to rest; still to run: {list(ready)[:5]}")
 
 
 class _LastRound(BaseException):

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import itertools
 import math
+import os
 import time
 
 import pytest
@@ -23,18 +25,22 @@ from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
 from sot_tui.screens.dialogs import yes_no
 from sot_tui.screens.widgets import lines
 
-MOST_ROUNDS = 400
-"""Loop iterations after which we stop waiting for an app that is never idle, such as one showing a flood."""
+DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
+"""An app that is not idle after this long fails its test."""
+FLOOD_ROUNDS = 400
+"""Loop iterations to wait instead, in a test that is marked `never_idle`."""
 ANSWER_SECS = 0.5
 """A thread that works for longer than this is assumed to be blocked, such as on a lock, and is not waited for."""
 STEP_SECS = 0.03
 _asked_at = []
+_is_never_idle = False
 _paint = Compositor.render_update
 
 
 @pytest.fixture(autouse=True)
 def patient_pilot(monkeypatch, request):
     """Make every pilot wait for an idle app."""
+    monkeypatch.setitem(globals(), "_is_never_idle", bool(request.node.get_closest_marker("never_idle")))
     monkeypatch.setattr(textual.app, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
@@ -87,7 +93,10 @@ async def settle(*_):
     """Wait until layout is complete and every other task is waiting for input, a timer or another process."""
     app = active_app.get()
     ready = asyncio.get_running_loop()._ready
-    for _round in range(MOST_ROUNDS):
+    deadline = time.monotonic() + DEADLINE_SECS
+    for _round in range(FLOOD_ROUNDS) if _is_never_idle else itertools.count():
+        if time.monotonic() > deadline:
+            raise AssertionError(f"the app was not idle after {DEADLINE_SECS:g} s; still to run: {list(ready)[:5]}")
         await asyncio.sleep(0)
         if ready:
             continue
@@ -105,7 +114,11 @@ async def settle(*_):
 
 def _is_behind(screen):
     """Return whether a screen has pending layout or painting."""
-    if screen._layout_required or screen._scroll_required or screen._dirty_widgets or screen._callbacks:
+    if screen._callbacks:
+        return True
+    if not screen.is_current:  # it catches up only when it is uncovered
+        return False
+    if screen._layout_required or screen._scroll_required or screen._dirty_widgets:
         return True
     # A screen behind a dialog requests another repaint after each one.
     return screen._repaint_required and screen is screen.app.screen
