@@ -10,12 +10,13 @@ from tests.support.lock_process import LockProcess
 
 FAULTS = EventTable()
 CLOCK_STEP_SECS = 600
+PAUSE_SECS = 20
 
 
 @FAULTS.add(weight=5)
 def kill_engine(night):
     if not night.kill("the service", lambda process: "/sotd run" in process.command):
-        night.kill("the dashboard", lambda process: "tmux" in process.command or process.command.endswith("/sot-tui"))
+        night.kill("the dashboard", lambda process: "tmux" in process.command or _is_dashboard(process))
         night.dashboard = None
     _restart(night)
 
@@ -52,6 +53,24 @@ def _restart(night):
     night.let_time_pass(1.0)
     if not night.dashboard:
         night.start_service()
+
+
+@FAULTS.add(weight=3)
+def pause_engine(night):
+    """A dashboard may be the engine, so an open one is paused too."""
+    night.pause("the engine", lambda process: "/sotd run" in process.command or _is_dashboard(process), PAUSE_SECS)
+
+
+def _is_dashboard(process):
+    return process.command.endswith("/sot-tui")
+
+
+@FAULTS.add(weight=3)
+def pause_agent(night):
+    pids = {name: task.pid for name, task in night.checker.truth.tasks.items() if task.pid}
+    if pids:
+        name = night.rng.choice(sorted(pids))
+        night.pause(f"the agent of {name}", lambda process: process.pid == pids[name], PAUSE_SECS)
 
 
 @FAULTS.add(weight=2)

@@ -193,6 +193,16 @@ class Night:
         until(lambda: not any(process.pid in victims for process in self.list_processes()))
         return list(victims.values())
 
+    def pause(self, what, matches, secs):
+        """Suspend the night's processes that match, as an overloaded machine would, while the others go on."""
+        with self.history.without_kills():
+            pids = [process.pid for process in self.list_processes() if matches(process)]
+            self._signal(pids, signal.SIGSTOP)
+        if pids:
+            self.history.add("night", "pauses", victim=what, pids=pids)
+            time.sleep(secs)
+            self._signal(pids, signal.SIGCONT)
+
     def _signal(self, pids, number):
         for pid in pids:
             with suppress(ProcessLookupError):

@@ -3,7 +3,7 @@
 import random
 from dataclasses import dataclass
 
-FIXED_SEEDS = (10459, 16144, 17523)
+FIXED_SEEDS = (12, 1083, 5160, 5787)
 """The nights that every `make hunt` plays. Between them they draw everything."""
 NAMES = ("apples", "beans", "corn", "dates", "eggs", "figs")
 WORK = {"passes": 6, "conflicts": 2, "fails": 1, "fails_in_a_pair": 1, "is_flaky": 1, "changes_nothing": 1}
