@@ -168,10 +168,11 @@ class QuestionPlacer:
             terminal.hide_rows_starting_at(dialog.rows.start if dialog else None)
             return self._show_in_question_view(state, request, other_request_count)
 
-        terminal.display = has_terminal
+        # `display` is set only once in a redraw. Each change of it asks for a layout, and so for the next redraw.
         if dialog and not terminal.is_typing:
             return self._show_terminal_dialog(state, dialog)
 
+        terminal.display = has_terminal
         terminal.hide_rows_starting_at(None)
         # The note names the dashboard's keys, which do nothing while keys are meant for the terminal.
         if state.entry and has_screen and not (terminal.is_typing or terminal.is_input_held()):
@@ -233,6 +234,7 @@ class QuestionPlacer:
             terminal.hide_rows_starting_at(dialog.rows.start)
             return self._show_in_question_view(state, question, other_request_count=0)
 
+        terminal.display = True
         terminal.hide_rows_starting_at(dialog.rows.stop)
         self._max_terminal_height = len(terminal.fit_screen_rows(range(dialog.rows.stop)))
         self._question_view.show_only_footer_rows(footer)
