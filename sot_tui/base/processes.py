@@ -129,6 +129,10 @@ def is_held_up(pid: int) -> bool:
     return is_runnable(pid) or is_stopped_by_signal(pid)
 
 
+def is_family_held_up(pid: int, max_processes: int = 64) -> bool:
+    return any(map(is_held_up, list_family(pid, max_processes)))
+
+
 def is_owned_by_other_os_user(pid: int) -> bool:
     """Return whether a process is known to run as another OS user."""
     return _query_process_backend(pid, lambda backend: backend.read_owner_uid(pid) != os.geteuid(), False) is True

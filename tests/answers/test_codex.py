@@ -1,7 +1,10 @@
 """Codex' servers: a row's own ends with it, and the shared one passes on nobody's identity."""
 
 import os
+import signal
 import subprocess
+import sys
+import time
 from uuid import uuid4
 
 import pytest
@@ -29,6 +32,8 @@ elif os.environ["SERVES"]:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     with open("pid", "w") as file:
         print(os.getpid(), file=file)
+    if os.environ["SERVES"] == "late":
+        os.kill(os.getpid(), signal.SIGSTOP)
     server = socket.create_server(sys.argv[3].removeprefix("unix://"), family=socket.AF_UNIX)
     signal.pause()
 """
@@ -47,6 +52,22 @@ def test_private_server_ends_with_its_terminal_and_is_not_used_if_it_fails_to_st
     assert said == (f"--remote unix://{path} -C {machine.home} resume\n" if serves else "--no-daemon resume\n")
     if serves:
         until(lambda: not processes.read_arguments_or_process_name(int(wait_for_file_text(machine.home / "pid"))))
+
+
+def test_private_server_that_is_held_up_is_waited_for(machine, monkeypatch):
+    monkeypatch.setenv("SERVES", "late")
+    program = machine.write("codex", f"{build_shebang()}{CODEX}")
+    program.chmod(0o700)
+    start = f"import sys, {own_server.__name__} as server; server.START_SECS = 1; server.main(*sys.argv[1:])"
+    command = [sys.executable, "-c", start, "codex", f"{machine.folder}/door.sock", program]
+    with subprocess.Popen(command, cwd=machine.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as one:
+        server = int(wait_for_file_text(machine.home / "pid"))
+        until(lambda: processes.is_stopped_by_signal(server))
+        time.sleep(2)  # longer than it may rest
+        os.kill(server, signal.SIGCONT)
+        said = one.stdout.readline()
+        one.kill()
+    assert said.startswith("--remote ")
 
 
 def test_threads_on_the_shared_server_have_their_own_identity_and_not_that_of_its_starter(machine):

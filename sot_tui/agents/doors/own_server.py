@@ -5,7 +5,7 @@ Usage: `python -m sot_tui.agents.doors.own_server AGENT SOCKET PROGRAM ARGUMENTS
 The server must stop with the client, even if the terminal is killed. An ordinary signal is not enough, because Codex's
 server would first finish its turns. So a watchdog shell waits on a pipe that stays open while the client runs, and
 kills the server when the pipe closes. If the server crashes, the client is killed too, because it would otherwise try
-to reconnect forever. If the server does not start, the agent runs without one.
+to reconnect forever. If the server ends or hangs before it listens, the agent runs without one.
 """
 
 from __future__ import annotations
@@ -19,9 +19,16 @@ import time
 from sot_tui.agents import catalog, codex
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
+from sot_tui.base import processes
+from sot_tui.base.light_typing import TYPE_CHECKING
 
-START_SECS = 10.0
+if TYPE_CHECKING:
+    from subprocess import Popen
+
+START_SECS = 30.0
+"""How long the server may rest without listening. Time in which the machine holds it up does not count."""
 SHUTDOWN_SECS = 3.0
+_POLL_SECS = 0.05
 # The script's input is the pipe: first the client's pid, then end of file once the client is gone. If the server exits
 # first, USR1 makes the script kill the client and its own process group.
 _WATCHDOG_SCRIPT = """
@@ -44,18 +51,14 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     table = catalog.BUILT_IN[agent]
     deadline = time.monotonic() + SHUTDOWN_SECS
     while _is_socket_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
-        time.sleep(0.05)
+        time.sleep(_POLL_SECS)
     read_end, write_end = os.pipe()
     server = [program, *(arg.format(socket=path) for arg in table.server), *_extract_codex_config_arguments(arguments)]
     argv = ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", *server]
     watchdog = subprocess.Popen(
         argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
     )
-    deadline = time.monotonic() + START_SECS
-    is_up = _is_socket_listening(path)
-    while not is_up and watchdog.poll() is None and time.monotonic() < deadline:
-        time.sleep(0.05)
-        is_up = _is_socket_listening(path)
+    is_up = _wait_for_server(path, watchdog)
     if is_up:
         os.write(write_end, b"%d\n" % os.getpid())
         # The pipe must stay open through the exec below, or the watchdog would kill the server at once.
@@ -71,6 +74,17 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     for ignored_by_python in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(ignored_by_python, signal.SIG_DFL)
     os.execvp(program, [program, *client_args, *arguments])  # noqa: S606  (the row's own program)
+
+
+def _wait_for_server(path: str, watchdog: Popen[bytes]) -> bool:
+    """Return whether the server has come to listen. Rounds are counted, since this process may be held up too."""
+    quiet_secs = 0.0
+    while not _is_socket_listening(path):
+        if watchdog.poll() is not None or quiet_secs >= START_SECS:
+            return False
+        time.sleep(_POLL_SECS)
+        quiet_secs = 0.0 if processes.is_family_held_up(watchdog.pid) else quiet_secs + _POLL_SECS
+    return True
 
 
 def _extract_codex_config_arguments(arguments: tuple[str, ...]) -> list[str]:

@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 
 LONGEST_START_SECS = 1800.0
 """After this long, an agent's silence is no longer excused. One of its programs may simply never rest."""
-_MAX_PROCESSES = 64
 
 
 def find_agent_pid(core: EngineCore, row_id: str) -> int | None:
@@ -43,4 +42,4 @@ async def is_start_held_up(core: EngineCore, row_id: str) -> bool:
 
 def _is_any_process_held_up(core: EngineCore, row_id: str) -> bool:
     pid = find_agent_pid(core, row_id)
-    return pid is not None and any(map(processes.is_held_up, processes.list_family(pid, _MAX_PROCESSES)))
+    return pid is not None and processes.is_family_held_up(pid)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import os
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Self
@@ -126,7 +127,7 @@ class CapsuleClient:
             writer.close()
             raise CapsuleUnreachable(f"{path}: {error.strerror}") from error
         client = cls(reader, writer, timeout_s)
-        client._pid = pid
+        client._pid = 0 if pid == os.getpid() else pid  # whoever looks is runnable
         try:
             await client._handshake()
         except BaseException:
