@@ -114,7 +114,13 @@ class SotApp(PatchedApp):
         )
         self.machine_state = self.dashboard.local
         self.dashboard.on_open = partial(opener.open_shared_screen, self)
-        self._keys = KeyQueue(self, self._deliver_input_event, self._get_tasks_blocking_next_key, self._is_engine_late)
+        self._keys = KeyQueue(
+            self,
+            self._deliver_input_event,
+            self._get_tasks_blocking_next_key,
+            self._is_engine_late,
+            self._drop_keys_pressed_blindly,
+        )
         self._fleet_update = PostponableUpdate(
             update=lambda: self.post_message(FleetChanged()),
             should_wait=self._should_delay_redraw_for_keys,
@@ -269,21 +275,33 @@ class SotApp(PatchedApp):
             return  # the input arrived while the dashboard was closing
         elif self._may_skip_queue(event):
             await self._deliver_input_event(event)
+        elif self._is_request_to_stop_waiting(event):
+            self._stop_waiting_for_engine(event)
         else:
-            if isinstance(event, Key) and event.key == "escape" and self._is_engine_late():
-                self._stop_waiting_for_engine()
             self._keys.enqueue_event(event)
 
     def _is_engine_late(self) -> bool:
         return bool(self.machine_state.fleet.waiting_for)
 
-    def _stop_waiting_for_engine(self) -> None:
-        """Cancel the commands that wait, and the keys that were typed ahead for their results."""
-        if self.nav.is_typing_into_agent_terminal:
-            return
+    def _is_request_to_stop_waiting(self, event: Event) -> bool:
+        is_escape = isinstance(event, Key) and event.key == "escape"
+        return is_escape and self._is_engine_late() and not self.nav.is_typing_into_agent_terminal
+
+    def _stop_waiting_for_engine(self, escape: Event) -> None:
+        """Cancel the commands that wait. If a screen waits for one, it stays open to say what has become of it."""
         if self._get_tasks_blocking_next_key():
             self._keys.drop_waiting_keys()
+        else:
+            self._keys.enqueue_event(escape)
         self.cancel_waiting()
+
+    def _drop_keys_pressed_blindly(self) -> None:
+        """Keys that were pressed while nothing happened must not act on what the user has yet to see. Text is kept."""
+        screen = self.screen
+        is_text = isinstance(screen, BaseScreen) and screen.is_text_field_focused
+        if not (is_text or self.nav.is_typing_into_agent_terminal):
+            self._keys.drop_waiting_keys()
+            self.show_toast("Keys pressed during the wait were ignored", succeeded=True)
 
     def _may_skip_queue(self, event: Event) -> bool:
         """Mouse events and keys for an agent's terminal skip the queue, unless they would overtake a queued key."""

@@ -365,6 +365,22 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
         super().__init__(machine_state)
         self.earlier_outcome = machine_state.dashboard.last_outcome
         """The last result before this dialog opened. It is about something else, so the dialog does not show it."""
+        self._usual_subtitle: str | None = None
+        """What the frame said before it began to tell of a wait; None while it tells of none."""
+
+    def update_status_lines(self) -> None:
+        """Also say on the frame that the engine does not answer, since the dialog may cover the message line."""
+        super().update_status_lines()
+        is_waiting = bool(self.machine_state.fleet.waiting_for)
+        frame = self.query_one_optional("Dialog > .frame") if is_waiting or self._usual_subtitle is not None else None
+        if frame is None:
+            return
+        if not is_waiting:
+            frame.border_subtitle = self._usual_subtitle or ""
+            self._usual_subtitle = None
+        elif self._usual_subtitle is None:
+            self._usual_subtitle = frame.border_subtitle or ""
+            frame.border_subtitle = "Waiting for the background service · Esc cancels"
 
     def usable_width(self, max_width: int) -> int:
         """Return the usable text width of a dialog at most `max_width` wide. Border and padding take four cells."""

@@ -37,6 +37,7 @@ class KeyQueue:
     """Passes input events to `deliver` one at a time, in order.
 
     Before each event it waits for the tasks that `blockers` returns, such as a screen that is still opening.
+    `after_late_engine` is called when such a wait ends, if the engine did not answer during a part of it.
     """
 
     def __init__(
@@ -45,9 +46,12 @@ class KeyQueue:
         deliver: Callable[[Event], Awaitable[None]],
         blockers: Callable[[], Collection[object]],
         is_engine_late: Callable[[], bool] = lambda: False,
+        after_late_engine: Callable[[], None] = lambda: None,
     ) -> None:
         self._app = app
         self._is_engine_late = is_engine_late
+        self._after_late_engine = after_late_engine
+        self._has_waited_for_engine = False
         self._deliver = deliver
         self._blockers = blockers
         self._waiting: deque[Event] = deque()
@@ -82,7 +86,10 @@ class KeyQueue:
 
     async def _deliver_queued_events(self) -> None:
         while self._waiting:
+            self._has_waited_for_engine = False
             await self._wait_until_idle()
+            if self._has_waited_for_engine and self._waiting:
+                self._after_late_engine()
             if not self._waiting:  # they were dropped meanwhile
                 return
             delivered = asyncio.Event()
@@ -108,7 +115,8 @@ class KeyQueue:
                 *self._blockers(),
                 *filter(has_unprocessed_messages, (app, *app.screen.walk_children(with_self=True))),
             }
-            if self._is_engine_late():
+            if self._is_engine_late() and self._blockers():
+                self._has_waited_for_engine = True
                 deadline = monotonic() + WAIT_SECS
             if monotonic() >= deadline:
                 self._hung = busy

@@ -138,7 +138,7 @@ async def _explain_slow_exit(app: SotApp, connection: EngineConnection) -> None:
     while True:
         await asyncio.sleep(_TERMINAL_POLL_SECS)
         if waiting_for := connection.fleet.waiting_for:
-            _print_after_screen(f"{waiting_for}. It has yet to store what you wrote; Ctrl+C exits without that")
+            _print_after_screen(f"{waiting_for}. Your draft is not saved yet. Press Ctrl+C to quit without it")
             return
 
 

@@ -41,8 +41,6 @@ SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast"]
 """The screens that are opened by name, through `MachineState.open`. Their own base classes open them, and could not
 import them without a cycle."""
 
-"""How long to wait for a command's effect, and how many times to poll. The engine may be another process."""
-
 
 class GivenAnswer(NamedTuple):
     """Records that the user has answered a blocked agent."""

@@ -25,6 +25,7 @@ SCRIPT_SECS = 120.0
 NOTICE_SECS = 3.0
 """After this long, a person is told what the command waits for."""
 _STOPPED_POLL_SECS = 0.25
+CANCELLED = "you stopped waiting for the background service"
 
 
 def describe_wait(pid: int) -> str:

@@ -86,7 +86,7 @@ def test_task_without_a_folder_is_discarded_from_the_list(night, open_dashboard)
     shutil.rmtree(night.tree("a"))
     git(night.project, "worktree", "prune")
     dashboard = open_dashboard(80, 24)
-    dashboard.wait_for_text("no folder")
+    dashboard.wait_for_text("E restore")
     dashboard.press("x")
     dashboard.wait_for_text("Discard")
     time.sleep(PAUSE_SECS)  # until then, keys count as typed ahead

@@ -100,15 +100,30 @@ def test_plan_that_is_confirmed_twice_meanwhile_is_stored_once(night, open_dashb
     assert sorted(night.heard()) == ["touch one", "touch tax", "touch two"]
 
 
+def test_keys_that_are_pressed_during_a_wait_accept_nothing(night, open_dashboard):
+    night.plan("tax", "touch tax")
+    night.plan("vat", "touch vat")
+    night.wait_for(tax="passed", vat="passed")
+    window = open_dashboard(100, 30)
+    window.wait_for_text("2 to review")
+    with paused(night.machine.daemon.pid):
+        window.press("f", "a", "a")
+        window.wait_for_text(TOP_BAR_WAITING)
+    window.wait_for_text("Keys pressed during the wait")
+    window.wait_for_text("1 of 2")
+    assert [night.lines()[name]["phase"] for name in ("shop/tax", "shop/vat")] == ["to_review"] * 2
+
+
 def test_escape_cancels_a_plan_that_waits_and_the_dashboard_can_be_left(night, open_dashboard):
     night.plan("tax", "touch tax")
     night.wait_for(tax="passed")
     window = open_dashboard(100, 30)
     show_plan(night, window)
     with paused(night.machine.daemon.pid):
-        window.wait_for_text(TOP_BAR_WAITING)
-        window.press("y")
-        time.sleep(1)  # the key has no effect that could be waited for
+        window.press("y")  # the dashboard has not noticed the pause yet
+        window.wait_for_text("service · Esc cancels")
+        window.press("Escape")
+        window.wait_for_text("nothing was planned")
         window.press("Escape")
         window.wait_for_text_gone("Plan 2 tasks")
         window.wait_for_text("touch two")

@@ -37,6 +37,7 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 from sot_tui.screens.results.page import PagePart, lay_out_page
+from sot_tui.screens.reviews import screen as review_screen
 from sot_tui.work.reviews.values import ReviewDiff, ReviewedVersion
 from tests.reviews.repos import commit, review_folder, wait_for_texts
 from tests.reviews.review_scene import make_diff
@@ -223,6 +224,27 @@ async def test_key_typed_while_a_failure_is_sent_does_not_accept_the_next_task()
         await opened.until(lambda: scene.commands_of_type(AcceptTask))
 
 
+@pytest.mark.shorten(review_screen, _SLOW_PAGE_SECS=0.1)
+async def test_key_typed_while_a_page_loads_slowly_does_not_accept_it():
+    async def read_slowly(command):
+        if command.folder == find_folder("two"):
+            await may_answer.wait()
+        return await scene._read_diff(command)
+
+    may_answer = asyncio.Event()
+    scene = Morning(one="+ Done", two="+ Done")
+    scene.answers[ReadDiff] = read_slowly
+    async with open_round(scene) as opened:
+        await wait_for_texts(opened, "vat = 20")
+        for event in list(XTermParser().feed("aa")):
+            opened.app.post_message(event)
+        await wait_for_texts(opened, "Reading the changes")
+        await asyncio.sleep(0.2)
+        may_answer.set()
+        await wait_for_texts(opened, "before this task was shown")
+        assert len(scene.commands_of_type(AcceptTask)) == 1
+
+
 async def test_next_task_has_the_same_screen_and_nothing_of_the_last():
     scene = Morning(one="+ Done", two="+ Done")
     scene.conversations["one"] = ["First", "Long\n\n" * 40]
@@ -365,7 +387,7 @@ async def test_rejected_task_is_promised_no_landing():
     scene = Morning(one="+ Done", two="+ Done")
     scene.change_check("one", has_base_moved=True)
     async with open_round(scene, (200, 40)) as opened:
-        await wait_for_texts(opened, "its landing checks it again")
+        await wait_for_texts(opened, "Its landing checks it again")
         await press(opened, "x", "escape")
         opened.nav.select("row:shop-wt-one")
         await wait_for_texts(opened, "rejected", "reopen")

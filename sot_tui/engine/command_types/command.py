@@ -18,7 +18,7 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 T = TypeVar("T")
 
 REPLY_LOST = "reply_lost"
-"""The `code` of a command that may have run on another machine. A notice will tell the user whether it did."""
+"""The `code` of a command that may have run. If that was on another machine, a notice will tell whether it did."""
 ENGINE_TOO_OLD = "engine_too_old"
 """The `code` of a command that did not run, because the engine's release does not know it."""
 

@@ -43,6 +43,8 @@ class TaskPlan(CommandResult):
     """Describes what the tasks start from. None without a worktree, and from an engine that tries nothing."""
     running_trials: int = 0
     """Once `CountTrials` gives another number, a new preview has more to say."""
+    code: str = ""
+    """`REPLY_LOST` if the tasks may have been stored all the same."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:

@@ -18,6 +18,7 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.values import Fleet
+from sot_tui.wire import waiting
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
@@ -37,7 +38,6 @@ REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
 
 _NO_ENGINE = "there is no engine"
-_CANCELLED = "you stopped waiting for the background service"
 
 
 class EngineConnection:
@@ -309,7 +309,7 @@ class EngineConnection:
         if for_good:
             self._may_wait = False
         if self._is_engine_late():
-            self._release_held_commands(_CANCELLED)
+            self._release_held_commands(waiting.CANCELLED)
             if isinstance(self._transport, EngineSocketClient):
                 self._transport.give_up_on_replies()
 
@@ -342,6 +342,6 @@ class EngineConnection:
         if self._finished:
             return _NO_ENGINE
         if self._is_engine_late() and not self._may_wait:
-            return _CANCELLED
+            return waiting.CANCELLED
         self._held.append(self._loop.create_future())
         return await self._held[-1]

@@ -46,7 +46,7 @@ FETCH_PAUSE_SECS = 0.05
 LATE_SECS = 2.0
 """When an answer or a fleet is this long overdue, the window says that it waits."""
 _GONE = "the engine is gone"
-_GIVEN_UP = "you stopped waiting, but the background service may still do this"
+_GIVEN_UP = "you stopped waiting, but the request was already sent and may still take effect"
 
 
 @cache
@@ -131,6 +131,7 @@ class EngineSocketClient(WindowClient):
         self._fleet_arrived = asyncio.Event()
         self._fetching: asyncio.Lock | None = None
         """Set if the engine cannot push its fleet. Each fetch is a change to the one before, so they take turns."""
+        self._sign_of_life: asyncio.Future[dict[str, Any]] | None = None
         self._decoding_error: json_values.JsonDecodingError | None = None
         self._version_warning = ""
         self._own_warnings: tuple[ServiceFailure, ...] = ()
@@ -148,6 +149,8 @@ class EngineSocketClient(WindowClient):
         have.
         """
         try:
+            if command.needs_write_access():
+                await self._wait_for_sign_of_life()
             return await self.receive_result(command, await self.send_command(command))
         except UnknownToDaemon as error:
             return command.build_old_engine_refusal(self._version_warning or str(error))
@@ -156,9 +159,21 @@ class EngineSocketClient(WindowClient):
         except RequestNotSent as error:
             return command.build_refusal(error.message)
         except MachineUnreachable as error:
-            return command.build_failure(error.message)
+            return command.build_lost_reply(error.message)
         except ValueError as error:
             return command.build_failure(f"the answer is not understood: {self._version_warning or error}")
+
+    async def _wait_for_sign_of_life(self) -> None:
+        """Return once the engine answers. Until then the user can withdraw a command. Raises RequestNotSent.
+
+        Commands share a question, which keeps them in order. A `ping` would make the engine expect regular ones.
+        """
+        if self._sign_of_life is None or self._sign_of_life.done():
+            self._sign_of_life = self.send_request("version.query", {})
+        try:
+            await asyncio.shield(self._sign_of_life)
+        except MachineUnreachable as error:
+            raise RequestNotSent(waiting.CANCELLED if error.message == _GIVEN_UP else error.message) from error
 
     def give_up_on_replies(self) -> None:
         """Stop waiting for the commands that were sent, because the user says so."""

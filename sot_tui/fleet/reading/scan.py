@@ -170,7 +170,7 @@ def _join_terminals_with_files(
     fleet, errors = with_task_files(home, environ, fleet)
     errors["prompts"] = queue_error
     if terminals is None:
-        errors["rows"] = "the background service did not list its agents, so they are missing here"
+        errors["rows"] = "the background service did not answer, so agents may be missing here"
     errors["sessions"] = scanner.error
     if terminals == () and _has_local_terminals(environ, fleet):
         errors["daemon"] = _NO_DAEMON

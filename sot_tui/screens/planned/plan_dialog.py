@@ -21,6 +21,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.task_text import BRIEFING_START
+from sot_tui.engine.client import format_command_failure
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import name_agent
@@ -476,7 +477,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             source = source._replace(run=as_read.run, nested=as_read.nested)
         plan = await machine_state.client.run_command(replace(self.request, source=source))
         if not plan.succeeded or not plan.tasks:
-            self._error = f"Not planned: {plan.message}"
+            self._error = format_command_failure("planned", plan.message, plan.code)
             self._redraw()
             return
         count = len(plan.tasks)

@@ -67,7 +67,7 @@ class ReviewPass:
         self.read_ahead: TaskReading | None = None
         """The next task, which is read while the user reads this one."""
         self.waited_until = 0.0
-        """When the last decision that had to wait for the engine left its task (monotonic time)."""
+        """When the last wait for the engine ended, after a decision or for a slow page (monotonic time)."""
 
     # -- what is left --------------------------------------------------------------------------------------------------
 

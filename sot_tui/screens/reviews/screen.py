@@ -56,6 +56,8 @@ _SIDEBAR_BORDER_CELLS = 1
 _PADDING_CELLS = 2
 """A header's left and right padding together. This and the sidebar's sizes repeat `screen.tcss`."""
 _TAB_GAP_CELLS = 3
+_SLOW_PAGE_SECS = 2.0
+"""If a page takes longer to load, a key that was pressed meanwhile may be impatience, and accepts nothing."""
 _FIRST_PAINT_WAIT_SECS = 0.15
 """How long painting waits for a task's page and diff, so that an empty screen is not shown first."""
 _REQUEST_WAIT_SECS = 0.02
@@ -162,10 +164,13 @@ class ChangesScreen(BaseScreen[None]):
 
     async def _show_initial_diff(self) -> None:
         task = self.open_task
+        began = monotonic()
         loaded = await asyncio.shield(task.diffs.initial_load)
         if not task.reading.page_read.done():
             await asyncio.wait([task.reading.page_read])
         task.diffs.show_diff(loaded)
+        if monotonic() - began > _SLOW_PAGE_SECS:
+            self._round.waited_until = monotonic()
         self._is_filled.set()
         self.call_after_refresh(self._finish_opening, task)
         task.reading.page_read.result()  # an error is reported, but does not keep the diff from being shown

@@ -53,7 +53,7 @@ def choose_status_message(
 
 
 def describe_wait(fleet: Fleet) -> str:
-    return f"{fleet.waiting_for}. What is shown may be old. What you do goes on once it answers; Esc cancels that"
+    return f"{fleet.waiting_for}. What is shown may be old. Esc cancels an action that waits"
 
 
 def _describe_service_failures(fleet: Fleet) -> str:

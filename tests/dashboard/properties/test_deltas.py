@@ -177,6 +177,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     snoozes=mapping(ASIDE),
     role=st.sampled_from(EngineRole),
     read_only_reason=TEXT,
+    waiting_for=TEXT,
     event_count=COUNT,
     rows=mapping(ROW),
     mail_notice_failures=mapping(UNWOKEN),

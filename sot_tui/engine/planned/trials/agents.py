@@ -84,7 +84,7 @@ class AgentTrials:
             name = name_agent(agent.key)
             trial = _identify(agent)
             if trial in self.list_running(project):
-                remedy = "Its result will appear here. To cancel the trial, end it in the list"
+                remedy = "Its result will appear here. To cancel it, end its agent in the dashboard's list"
                 yield PlanWarning(ON_TRIAL, f"{name} is being tried", remedy, agent=agent.key)
             elif trial not in choice.passed_trials:
                 offer = PlanWarning(TRIAL, f"{name} has not been tried in this project and mode", agent=agent.key)
