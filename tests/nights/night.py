@@ -6,6 +6,7 @@ import random
 import signal
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from dataclasses import asdict
 
@@ -130,12 +131,16 @@ class Night:
         return fleet
 
     def compare_views(self):
-        """Record what `list --json` says between two looks at the engine, while the work goes on."""
-        before = self.look()
-        output = self.run("list", "--json").stdout
-        after = self.look()
-        if output and "agents" in before and "agents" in after:
-            views = [read_view(fleet)["lines"] for fleet in (before, json.loads(output), after)]
+        """Record what `list --json` says, and what the engine shows before, during and after that command."""
+        looks = [self.look()]
+        with ThreadPoolExecutor() as pool:
+            listing = pool.submit(self.run, "list", "--json")
+            while wait([listing], timeout=0.05).not_done:
+                looks.append(self.look())
+        looks.append(self.look())
+        output = listing.result().stdout
+        if output and all("agents" in fleet for fleet in looks):
+            views = [read_view(fleet)["lines"] for fleet in (looks[0], json.loads(output), *looks[1:])]
             self.history.add("engine", "is_compared", views=views)
 
     def step_clock(self, secs):

@@ -397,9 +397,9 @@ def landing_from_the_shell_is_shown(truth, event):
 
 @always(4, "is_compared")
 def command_line_agrees_during_work(_, event):
-    """A line that the engine shows both before and after the command must be the command's too."""
-    before, listed, after = event.views
-    yield from _compare_lines([line for line in before if line in after], listed)
+    """A line that the engine shows all the time while the command runs must be the command's too."""
+    before, listed, *later = event.views
+    yield from _compare_lines([line for line in before if all(line in view for view in later)], listed)
 
 
 @at_rest(4)

@@ -83,7 +83,8 @@ def _wait_for_server(path: str, watchdog: Popen[bytes]) -> bool:
         if watchdog.poll() is not None or quiet_secs >= START_SECS:
             return False
         time.sleep(_POLL_SECS)
-        quiet_secs = 0.0 if processes.is_family_held_up(watchdog.pid) else quiet_secs + _POLL_SECS
+        if not processes.is_family_held_up(watchdog.pid):
+            quiet_secs += _POLL_SECS
     return True
 
 

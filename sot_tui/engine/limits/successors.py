@@ -216,15 +216,15 @@ class HandOverService:
             if prompt and row.phase in FINAL_PHASES:
                 resumes = hand_over.resumes_first and not await self._in_thread(self._was_ended_by_user, row)
                 return self._give_up(hand_over._replace(resumes_first=resumes), row.ended or row.activation_error)
-            if silent_secs > START_SECS and await is_start_held_up(self._core, hand_over.row):
-                silent_secs = 0.0
             if not prompt or (silent_secs > START_SECS and agent.session):  # then its queue tells what is wrong
                 break
             if silent_secs > START_SECS:
                 return self._give_up(hand_over, f"it was not ready after {START_SECS:g} s")
             await asyncio.sleep(_POLL_SECS)
-            is_active = agent.status(clock.now()).reported in {State.BLOCKED, State.WORKING}
-            silent_secs = 0.0 if is_active else silent_secs + _POLL_SECS
+            if agent.status(clock.now()).reported in {State.BLOCKED, State.WORKING}:
+                silent_secs = 0.0
+            elif not await is_start_held_up(self._core, hand_over.row):
+                silent_secs += _POLL_SECS
         # A "continue" that waits for the first agent's limit means nothing to its successor.
         await queues.withdraw_continue(hand_over.row)
         self._report(hand_over, f"was handed over to {_agent_name(hand_over.successor)}", succeeded=True)

@@ -89,10 +89,10 @@ class TaskRecovery:
         is_resuming = agent.row.started_at != stored.run_started_at and agent.status(now).is_starting
         if self._may_terminal_return(agent.row) or status.cause is Cause.RESUMING or is_resuming:
             self._core.get(Places).expect_turn(agent.id)
-        if step not in _OUR_STEPS or step is not earlier_step or mono < since + SETTLE_SECS:
-            self._pending[task_id] = (step, since if step is earlier_step else mono)
-        elif step is not Step.RESTART and await is_start_held_up(self._core, stored.row):
+        if step in _OUR_STEPS - {Step.RESTART} and await is_start_held_up(self._core, stored.row):
             self._pending[task_id] = (step, mono)
+        elif step not in _OUR_STEPS or step is not earlier_step or mono < since + SETTLE_SECS:
+            self._pending[task_id] = (step, since if step is earlier_step else mono)
         elif step is Step.LEAVE_TO_USER or stored.restarts >= MAX_RESTARTS:
             await self._store.save(removed=[task_id])
         elif step is Step.RESTART:

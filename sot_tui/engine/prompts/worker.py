@@ -94,6 +94,7 @@ class PromptQueueWorker:
         """The id of a typed prompt that may still be in the agent's input box, where the user could submit it."""
         self._resumed_through: tuple[str, str] | None = None
         """The route and the stop reason at the user's last resume, until the agent starts another turn."""
+        self._published_at = 0.0
         self._blocked_since: float | None = None
         self._recovering_since: float | None = None
 
@@ -212,17 +213,17 @@ class PromptQueueWorker:
         """Tell dashboards why the next prompt is delayed.
 
         The queue is flagged as stuck once the agent has been idle but unable to accept prompts for `STUCK_SECS`, or
-        at once with `needs_user`, but never for an obstacle that `passes` by itself, or for a slow start.
+        at once with `needs_user`, but never for an obstacle that `passes` by itself. A held-up start does not count.
         """
         now = self._clock.monotonic()
         if not obstacle or self.readiness.busy or passes:
             self._blocked_since = None
         elif self._blocked_since is None:
             self._blocked_since = now
+        elif await is_start_held_up(self._core, agent.workspace_id):
+            self._blocked_since += now - self._published_at
+        self._published_at = now
         is_overdue = self._blocked_since is not None and now - self._blocked_since > STUCK_SECS
-        if is_overdue and not agent.stuck_queue and await is_start_held_up(self._core, agent.workspace_id):
-            self._blocked_since = now
-            is_overdue = False
         stuck = obstacle if needs_user or is_overdue else ""
         self._queues.set_waiting_reason(self._key, obstacle, agent.wire_key)
         await self._queues.update_queue(self._key, lambda queue: queue._replace(stuck_reason=stuck))

@@ -32,7 +32,7 @@ def find_agent_pid(core: EngineCore, row_id: str) -> int | None:
 async def is_start_held_up(core: EngineCore, row_id: str) -> bool:
     """Return whether an agent that has started lately is suspended, or still needs the processor or the disk.
 
-    Ask this before concluding from a deadline that it will not take its task. An agent that waits for input sleeps.
+    Such time must not count towards a deadline for taking its task. An agent that waits for input mostly sleeps.
     """
     row = core.fleet.rows.get(row_id)
     if row is None or not is_within(core.home.clock.now(), row.started_at, LONGEST_START_SECS):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import itertools
 import math
 import os
 import time
@@ -27,20 +26,16 @@ from sot_tui.screens.widgets import lines
 
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 """An app that is not idle after this long fails its test."""
-FLOOD_ROUNDS = 400
-"""Loop iterations to wait instead, in a test that is marked `never_idle`."""
 ANSWER_SECS = 0.5
 """A thread that works for longer than this is assumed to be blocked, such as on a lock, and is not waited for."""
 STEP_SECS = 0.03
 _asked_at = []
-_is_never_idle = False
 _paint = Compositor.render_update
 
 
 @pytest.fixture(autouse=True)
 def patient_pilot(monkeypatch, request):
     """Make every pilot wait for an idle app."""
-    monkeypatch.setitem(globals(), "_is_never_idle", bool(request.node.get_closest_marker("never_idle")))
     monkeypatch.setattr(textual.app, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot, "wait_for_idle", settle)
     monkeypatch.setattr(textual.pilot.Pilot, "pause", _pause)
@@ -94,7 +89,7 @@ async def settle(*_):
     app = active_app.get()
     ready = asyncio.get_running_loop()._ready
     deadline = time.monotonic() + DEADLINE_SECS
-    for _round in range(FLOOD_ROUNDS) if _is_never_idle else itertools.count():
+    while True:
         if time.monotonic() > deadline:
             raise AssertionError(f"the app was not idle after {DEADLINE_SECS:g} s; still to run: {list(ready)[:5]}")
         await asyncio.sleep(0)

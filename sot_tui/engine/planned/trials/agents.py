@@ -137,6 +137,7 @@ class AgentTrials:
             return failures.describe_no_run(task, task.note)
         steady_time = asyncio.get_running_loop().time  # it leaves out the time for which this engine could not look
         active_at = steady_time()
+        looked_at = active_at
         while agent := self._find_agent(stored):
             run = await self._core.pool.run(script.read_run, task.start_folder)
             status = decide_agent_phase(self._core.fleet, agent, self._clock.now())
@@ -147,7 +148,8 @@ class AgentTrials:
             # Between taking its prompt and showing a turn, an agent on a busy machine looks as if it had stopped.
             may_still_begin = status.phase is Phase.WORKING and status.cause in {Cause.STARTING, Cause.NO_STATUS}
             if may_still_begin and await is_start_held_up(self._core, stored.row):
-                active_at = now
+                active_at = min(now, active_at + now - looked_at)
+            looked_at = now
             has_stopped = now > active_at + (FIRST_TURN_SECS if may_still_begin else SETTLE_SECS)
             if run is None and has_stopped:
                 status = status._replace(detail=status.detail or agent.status(self._clock.now()).summary)
