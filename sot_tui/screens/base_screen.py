@@ -376,11 +376,11 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
         if frame is None:
             return
         if not is_waiting:
-            frame.border_subtitle = self._usual_subtitle or ""
+            frame.border_subtitle = show.make_sanitized_content(self._usual_subtitle or "")
             self._usual_subtitle = None
         elif self._usual_subtitle is None:
             self._usual_subtitle = frame.border_subtitle or ""
-            frame.border_subtitle = "Waiting for the background service · Esc cancels"
+            frame.border_subtitle = show.make_sanitized_content("Waiting for the background service · Esc cancels")
 
     def usable_width(self, max_width: int) -> int:
         """Return the usable text width of a dialog at most `max_width` wide. Border and padding take four cells."""
