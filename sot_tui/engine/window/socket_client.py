@@ -166,7 +166,7 @@ class EngineSocketClient(WindowClient):
     async def _wait_for_sign_of_life(self) -> None:
         """Return once the engine answers. Until then the user can withdraw a command. Raises RequestNotSent.
 
-        Commands share a question, which keeps them in order. A `ping` would make the engine expect regular ones.
+        All waiting commands share one query, which keeps them in order. After a `ping`, the engine would expect more.
         """
         if self._sign_of_life is None or self._sign_of_life.done():
             self._sign_of_life = self.send_request("version.query", {})
