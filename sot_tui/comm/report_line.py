@@ -15,7 +15,10 @@ from sot_tui.comm.facts import StatusSubcommand
 KEYWORD = "SITREP"
 _SUFFIXES = {StatusSubcommand.DONE: "", StatusSubcommand.BLOCKED: "-QUESTION", StatusSubcommand.WAITING: "-WAITING"}
 _VERBS = {suffix: verb for verb, suffix in _SUFFIXES.items()}
-_LINE = rf"(?m)^[ \t#*_]*(?P<ticks>`*){KEYWORD}(?P<suffix>|-QUESTION|-WAITING):(?P<text>.*)$"
+_LINE = (
+    rf"(?m)^(?P<opening>[ \t#*_]*)(?P<ticks>`*){KEYWORD}(?P<suffix>|-QUESTION|-WAITING)"
+    r"(?P<closing>[*_`]*):(?P<text>.*)$"
+)
 _LONE_SURROGATE = "[\ud800-\udfff]"
 
 
@@ -44,7 +47,7 @@ class TurnReport(NamedTuple):
 def find_report(message: str) -> TurnReport | None:
     """Return the last report line of a message.
 
-    It may be a heading or bold. If nothing follows the keyword, the next line that is not empty is its text.
+    It may be a heading, bold or italic. If nothing follows the keyword, the next line that is not empty is its text.
     """
     match = _find_line(message)
     if match is None:
@@ -88,6 +91,11 @@ def _find_line(message: str) -> re.Match[str] | None:
 def _read_text(match: re.Match[str]) -> str:
     """Return what follows the keyword. Markup may enclose the whole line, or the keyword alone."""
     text = match["text"].rstrip(" \t\r*")
+    if match["closing"]:
+        return text.strip(" \t")
+    underscores = "_" * match["opening"].count("_")
+    if not text.startswith("_") or text == underscores:
+        text = text.removesuffix(underscores)
     ticks = match["ticks"]
     if text.startswith(ticks):
         text = text.removeprefix(ticks)

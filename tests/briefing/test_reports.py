@@ -43,6 +43,12 @@ def finish_with(answer, check=(), **changes):
         ("`SITREP:` it uses `round`", "it uses `round`"),
         ("**`SITREP: it uses `round` now`**", "it uses `round` now"),
         ("**SITREP:** tax is rounded", "tax is rounded"),
+        ("**SITREP**: tax is rounded", "tax is rounded"),
+        ("__SITREP-QUESTION__: which rate?", "which rate?"),
+        ("*SITREP*: tax is rounded", "tax is rounded"),
+        ("_SITREP: tax is rounded_", "tax is rounded"),
+        ("__SITREP:__ it renames __init__", "it renames __init__"),
+        ("`SITREP`: it uses `round`", "it uses `round`"),
         ("`SITREP: headline`\nis what I was told to write.", None),
     ],
 )
@@ -131,3 +137,21 @@ def test_failure_does_not_go_back_over_a_question(answer, goes_back):
     agent, task = read(finish_with(answer, {"state": CheckState.FAILED, "max_tries": 2, "has_tries_left": True}))
     assert decide_next_try(CheckRecord("", "", agent.check)).check.will_retry is goes_back
     assert ("I need the key" in explain_check(agent.check, task)) is not goes_back
+
+
+@pytest.mark.parametrize(
+    ("prompt", "answer", "ending"),
+    [
+        ("Your branch wt/tax conflicts with main: tax.py", "SITREP: resolved", "SITREP: tax is rounded"),
+        ("Your branch wt/tax conflicts with main: tax.py", "Both are kept.", "SITREP: tax is rounded"),
+        ("Your branch wt/tax conflicts with main: tax.py", QUESTION, QUESTION),
+        ("Round the totals too", "SITREP: totals are rounded", "SITREP: totals are rounded"),
+    ],
+)
+def test_first_headline_stands_through_the_resolution_of_a_conflict(prompt, answer, ending):
+    first = take_turn("Round tax", "SITREP: tax is rounded")
+    assert take_turn(prompt, answer, first).ending == ending
+    # The start of a long log is not read, and then only the check remembers the headline.
+    tail = take_turn(prompt, answer)
+    agent = make_agent(session={"answer_end": tail.ending, "is_upkeep_turn": tail.is_upkeep_turn})
+    assert read_turn_end(agent, TurnEnd(answer_end=first.ending)).answer_end == ending
