@@ -6,6 +6,7 @@ Each part of git's patch is matched to its file by blob ids, so quoted paths nev
 from __future__ import annotations
 
 import io
+import os
 import re
 
 from sot_tui.base.errors import UnreadableError
@@ -30,12 +31,27 @@ MAX_PATCH_CHARS = 16_000_000
 """Like `MAX_LINES`, for the length of a diff, which may have to reach another machine."""
 _CONTEXT_LINES = 3
 _MAX_WORDS = 200
+_SCRIPT_FUNCTIONS = (
+    r"!^[ \t]*(if|for|while|switch|catch|return|else)[ (]",
+    r"^[ \t]*((export +)?(default +)?(async +)?(function|class|interface|enum)[ *].*)$",
+    r"^((export +)?(const|let|type) +.*[{(>])$",
+    r"^[ \t]*((describe|it|test)[.(].*)$",
+    r"^[ \t]*(([a-z]+ +)*[A-Za-z_$#][A-Za-z0-9_$]*(<.*>)?\([^'\"]*\)(:.*)? *\{)$",
+)
+"""Git has no rule for JavaScript. The first pattern excludes lines, and the last finds methods."""
+_FUNCTION_OPTIONS = (
+    "-c",
+    f"core.attributesFile={os.path.dirname(__file__)}/function_names.gitattributes",
+    "-c",
+    "diff.javascript.xfuncname=" + "\n".join(_SCRIPT_FUNCTIONS).replace(r"\t", "\t"),
+)
+"""Without these, git names only lines that are not indented. A project's own `.gitattributes` still goes first."""
 
 
 class DiffLine(NamedTuple):
     """One line of a diff, or a placeholder (fold) for hidden unchanged lines.
 
-    A placeholder has the line number of the first hidden line.
+    A placeholder has the line number of the first hidden line. Its text begins the function in which it ends.
     """
 
     sign: str
@@ -62,7 +78,7 @@ def read_patches(reader: GitReader, old: str, new: str, files: tuple[ChangedFile
         named = fitting[:_MAX_PATHSPECS]
         pathspecs = [f":(literal){path}" for file in named for path in (file.path, file.old_path) if path]
     args = ("diff-tree", "-r", "-M", f"-U{_CONTEXT_LINES}", "--full-index", "--ignore-submodules=none", old, new, "--")
-    patch = decode_file_content(reader.read_output_bytes(*args, *pathspecs)) if fitting else ""
+    patch = decode_file_content(reader.read_output_bytes(*_FUNCTION_OPTIONS, *args, *pathspecs)) if fitting else ""
     hunks = {}
     chars_left = MAX_PATCH_CHARS
     for part in sorted(patch.removesuffix("\n").split("\ndiff --git "), key=len):
@@ -123,7 +139,7 @@ def _parse_patch(patch: str) -> list[DiffLine]:
     hunks = PatchSet(io.StringIO(patch), metadata_only=True)[0]  # an object per line would double the time
     for hunk, body in zip(hunks, patch[:-1].split("\n@@ ")[1:], strict=True):
         if hunk.target_start > new:
-            rows.append(DiffLine(FOLD, "", old, new, hunk.target_start - new))
+            rows.append(DiffLine(FOLD, hunk.section_header.strip(), old, new, hunk.target_start - new))
         old = hunk.source_start
         new = hunk.target_start
         for line in body.split("\n")[1:]:

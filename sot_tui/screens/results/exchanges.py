@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
 from sot_tui.engine.client import ReadConversationPage
 
 if TYPE_CHECKING:
@@ -23,25 +24,18 @@ if TYPE_CHECKING:
 
 _MAX_PAGES = 40
 """The most pages that are read from a log's start, and from its end."""
-_BRANCH_UPKEEP_PROMPT = re.compile(
-    r"Your branch \S+ (?:conflicts with|builds on work that has|adds conflict markers|points at submodule commits) "
-    r"|Your branch is to land after "
-    r"|Your work (?:is on a detached head,|cannot be merged while) "
-    r"|Earlier commits of your branch \S+ were merged into "
-    r"|Please commit your work on \S+, so that "
-)
-"""Matches the start of the prompts in `work/merges/prompts.py` that ask for no new work."""
 _COMMAND = r"`(?s:.*?)`"
 """A project's command in backticks. It may have several lines."""
 _FAILS_IN_LANDING = r".* fails on (?:a clean checkout of|\S+ merged with) "
 _FAILURE_PROMPTS = {
+    re.compile(r"Your task now goes on from the work of:"): "It was told to go on from the work of other tasks.",
     re.compile(r"Your branch \S+ builds on work that I have rejected"): "It did not apply without the rejected work.",
     re.compile(rf"[^`\n]*{_COMMAND} ran on a clean copy of your work, "): "The check had failed.",
     re.compile(f"The check {_COMMAND}{_FAILS_IN_LANDING}"): "The check had failed.",
     re.compile(f"The set-up {_COMMAND}{_FAILS_IN_LANDING}"): "The set-up had failed.",
     re.compile(r"The repository's \S+ hook refuses your work on "): "A git hook had refused the commit.",
 }
-"""The starts of that module's prompts that send a failure back, each with what a task's page says in its place."""
+"""The starts of our prompts that ask for more work, each with what a task's page says in its place."""
 
 
 class Exchange(NamedTuple):
@@ -69,7 +63,7 @@ def pair_prompts_with_answers(entries: Iterable[TranscriptEntry]) -> list[Exchan
     answer_before_wake = ""
     for entry in entries:
         if entry.kind == PROMPT:
-            is_answering_user = not _BRANCH_UPKEEP_PROMPT.match(entry.text)
+            is_answering_user = not BRANCH_UPKEEP_PROMPT.match(entry.text)
             has_read_mail = False
             if is_answering_user:
                 exchanges.append(Exchange(entry.text, key=entry.key))

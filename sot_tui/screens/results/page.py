@@ -15,8 +15,13 @@ from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.queries import predecessors
+from sot_tui.fleet.queries.branch_titles import name_tasks_in
 from sot_tui.screens import show
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import transcript_for_agent
+from sot_tui.screens.list import accepted
 from sot_tui.screens.list.wording import quote_task_in_folder
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.merges.progress_text import format_merge_summary_for_agent_list
@@ -30,7 +35,7 @@ from sot_tui.work import summary
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sot_tui.base.git.status import GitStatus, PredictedConflict
+    from sot_tui.base.git.status import PredictedConflict
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
@@ -44,6 +49,8 @@ _LABEL_CELLS = 13
 _LABELS_BESIDE_FROM = 54
 """On a narrower page, a label takes a row above its text."""
 _MAX_PAGE_CELLS = 110
+_EXCHANGE_PARTS = 2
+"""A prompt and its answer."""
 _CHECK_STEPS = {
     CheckStep.WAITING: "waits in line, behind other checks or a merge",
     CheckStep.SETUP: "running the project's set-up first",
@@ -89,7 +96,8 @@ class TaskPage:
             return
         exchanges = await read_first_and_last_exchange(machine.client, transcript)
         if not any(exchange.answer for exchange in exchanges):
-            exchanges.append(Exchange("", session.answer))
+            last = exchanges.pop() if exchanges else Exchange("")
+            exchanges.append(last._replace(answer=session.answer))
         messages = await read_task_messages(machine.client, line.agent)
         # Markdown is slow to import and to render. This fills the cache, from which the page is then drawn.
         await run_in_daemon_thread(lay_out_page, _list_exchanges(line, exchanges), width)
@@ -97,13 +105,18 @@ class TaskPage:
         self._exchanges = exchanges
         self._messages = messages
 
+    @property
+    def last_answer(self) -> str:
+        return f"{self._exchanges[-1].answer}\n{self._exchanges[-1].after_mail}" if self._exchanges else ""
+
     def list_parts(self, machine: MachineState, line: AgentListEntry) -> list[PagePart]:
         is_read = self._transcript == transcript_for_agent(machine.dashboard, line)
         fleet = machine.fleet
         now = machine.now()
+        exchanges = _list_exchanges(line, self._exchanges if is_read else [])
         return [
             _describe_obstacle(fleet, line, now),
-            *_list_exchanges(line, self._exchanges if is_read else []),
+            *exchanges[:_EXCHANGE_PARTS],
             PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
             PagePart("After mail", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True),
             _describe_need(line),
@@ -112,15 +125,18 @@ class TaskPage:
             PagePart("Left out", "; ".join(line.check.doubts.stray_work) if line.check else "", "blocked"),
             PagePart("Builds on", _name_predecessor(fleet, line)),
             _describe_conflicts(fleet, line),
+            _propose_predecessors(fleet, line, self.last_answer if is_read else "", now),
             PagePart("Merge", format_merge_summary_for_agent_list(fleet, line, now)),
             PagePart("Pull request", status_text.describe_pull_request(line, now)),
+            *exchanges[_EXCHANGE_PARTS:],
         ]
 
 
 def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list[PagePart]:
-    """Return a part for each prompt and each answer. Without a conversation, the task's own text is the prompt.
+    """Return a part for each prompt and each answer, the latest pair first.
 
-    A prompt is shown without the context that was appended to it, and a prompt about a failure is only named.
+    Without a conversation, the task's own text is the prompt. A prompt is shown without the context that was appended
+    to it, and a prompt about a failure is only named.
     """
     agent = line.agent
     if agent.planned_task:
@@ -128,13 +144,13 @@ def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list
     elif not exchanges and agent.row:
         exchanges = [Exchange(agent.row.task_first_line)]
     parts = []
-    for number, exchange in enumerate(exchanges):
+    for number, exchange in enumerate(reversed(exchanges)):
         failure = describe_failure_in_prompt(exchange.prompt)
         if failure:
             parts.append(PagePart("Sent back", failure, "second"))
         else:
             own_words = exchange.prompt.partition(CONTEXT_START)[0]
-            parts.append(PagePart("Then you" if number else "You asked", own_words, "second"))
+            parts.append(PagePart("At first" if number else "You asked", own_words, "second"))
         parts.append(PagePart(line.label.kind or "Answer", exchange.answer, is_markdown=True))
     return parts
 
@@ -150,6 +166,9 @@ def _describe_obstacle(fleet: Fleet, line: AgentListEntry, now: float) -> PagePa
     obstacle = obstacle_text.describe_obstacle(fleet, line)
     if obstacle:
         return PagePart("Needs you", f"{obstacle}.\n{obstacle_text.describe_way_on(line)}.", "blocked")
+    if line.has_unread_resolution:
+        text = "Its agent has resolved a conflict since you accepted it. It stays accepted, and can land."
+        return PagePart("Resolved", text, "blocked")
     decision = line.agent.decision
     if decision and decision.is_acceptance_outdated and line.awaits_decision:
         return PagePart("Changed", "Its files are no longer those that you accepted.", "blocked")
@@ -203,18 +222,22 @@ def _describe_conflicts(fleet: Fleet, line: AgentListEntry) -> PagePart:
     if git is None:
         return PagePart("", "")
     conflicts = status_text.get_conflicts_unless_agent_is_busy(git, line)
-    text = "\n".join(_describe_conflict(fleet, git, conflict) for conflict in conflicts)
+    text = name_tasks_in(fleet, line.agent, "\n".join(map(_describe_conflict, conflicts)))
     return PagePart("Conflicts", text, "removed" if any(conflict.is_base for conflict in conflicts) else "second")
 
 
-def _describe_conflict(fleet: Fleet, git: GitStatus, conflict: PredictedConflict) -> str:
-    if conflict.is_base:
-        return summary.describe_conflict(conflict).removeprefix("conflicts ")
-    owners = (key for key, other in fleet.git.items() if (other.common, other.branch) == (git.common, conflict.branch))
-    folder = next(owners, None)
-    title = "" if folder is None else quote_task_in_folder(fleet, folder)
-    named = conflict._replace(branch=f"the task {title}") if title else conflict
-    return f"{summary.describe_conflict(named).removeprefix('conflicts ')}, if both are merged"
+def _describe_conflict(conflict: PredictedConflict) -> str:
+    text = summary.describe_conflict(conflict).removeprefix("conflicts ")
+    return text if conflict.is_base else f"{text}, if both are merged"
+
+
+def _propose_predecessors(fleet: Fleet, line: AgentListEntry, answer: str, now: float) -> PagePart:
+    is_open = line.awaits_decision or accepted.is_accepted(line)
+    proposed = predecessors.list_proposed(fleet, line.agent, answer, now) if is_open and not line.is_blocked else []
+    names = " and ".join(quote_title(other.title) for other in proposed)
+    key = key_label_for("target", KeyContext.CHANGES)
+    text = f"In the review, {key} lets it go on from {names}. They then land together."
+    return PagePart("Way on", text if proposed else "", "second")
 
 
 def lay_out_page(parts: Iterable[PagePart], width: int) -> list[PageRow]:

@@ -462,11 +462,10 @@ class DiffView(LineList):
         return StyledTextSpan(name, "strong"), StyledTextSpan(f"  {details}", "dim")
 
     def _paint_fold_or_note(self, row: diff.DiffLine) -> StyledTextSpan:
-        """Paint a row that is not code. One without a text of its own stands for folded lines."""
-        text = show.sanitize(row.text.strip())
-        if not text:
+        text = show.sanitize(diff.reveal_hidden_characters(row.text.strip()))
+        if row.sign == diff.FOLD:
             folded = pluralize(row.hidden_count, "unchanged line") if row.hidden_count else "to the end of the file"
-            text = f"▸ {folded}"
+            text = f"▸ {folded} · {text}" if text else f"▸ {folded}"
         return StyledTextSpan(" " * self._gutter_width_after_bar + text, "dim")
 
     def _paint_code(self, spot: DiffScreenRow, row: diff.DiffLine, background: str) -> list[StyledTextSpan]:

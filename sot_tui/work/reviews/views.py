@@ -38,6 +38,8 @@ _GENERATED_SUFFIXES = (
     ".min.js", ".min.css", ".js.map", ".css.map", ".pb.go", ".pb.cc", ".pb.h", "_pb2.py", "_pb2.pyi", "_pb2_grpc.py",
     ".g.dart", ".freezed.dart", ".designer.cs", ".Designer.cs",
 )  # fmt: skip
+_DOCUMENTATION_FOLDERS = ("docs/", "doc/")
+_DOCUMENTATION_SUFFIXES = (".md", ".mdx", ".markdown", ".rst", ".adoc")
 _ATTRIBUTES = ("linguist-generated", "gitlab-generated")
 """The attributes by which GitHub and GitLab fold a file's diff."""
 
@@ -64,10 +66,11 @@ def build_review_diff(
     return result._replace(files=tuple(sorted(files, key=_rank_for_reading)))
 
 
-def _rank_for_reading(entry: FileDiff) -> tuple[bool, bool, bool]:
-    """Return a sort key that puts source first, then tests, then changelogs, and generated files last."""
+def _rank_for_reading(entry: FileDiff) -> tuple[bool, ...]:
+    """Return a sort key that puts source first, then tests, documentation and changelogs, and generated files last."""
     path = entry.file.path
-    return bool(entry.generated), is_changelog(path), is_test_path(path)
+    is_documentation = path.startswith(_DOCUMENTATION_FOLDERS) or path.lower().endswith(_DOCUMENTATION_SUFFIXES)
+    return bool(entry.generated), is_changelog(path), is_documentation, is_test_path(path)
 
 
 def _fingerprint_file_change(file: ChangedFile) -> str:
