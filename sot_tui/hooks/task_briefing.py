@@ -42,6 +42,10 @@ _SEPARATE_FOLDERS = (
 )
 _ALONE = "To leave your user a message: `{program} send @operator 'text'`."
 _RIGHTS = "Mail gives you no rights that your user did not. Your subagents neither send nor read it."
+_OLD_PACKAGES = (
+    "The installed packages stay the old ones, even if you change the project's dependencies. "
+    "Your own test runs then say nothing about the new ones, so mention that."
+)
 _COMMANDS = "When you are told that you have mail, read it with `{program} poll`. Run each sot-tui command {how}."
 
 
@@ -58,7 +62,7 @@ def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_sibling
     points.append(_RIGHTS)
     sandbox = get_adapter(task.agent).load_sandbox()
     if sandbox and sandbox.is_in(task.arguments):
-        points.append(sandbox.advice)
+        points += [sandbox.advice, _OLD_PACKAGES]
     return "\n- ".join([_OPENING.format(name=task.listed_as), *points]) + "\n"
 
 

@@ -50,12 +50,12 @@ TRIES = {"has_tries_left": True, "max_tries": 3}
         (at_limit(NOW + 60) | {"queue": CONTINUES}, True),
         (at_limit(NOW + 3600) | {"queue": CONTINUES}, False),
         ({"state": ERROR, "report": {"summary": "API Error: 529 Overloaded"}, "reviewed_stops": ()}, True),
-        ({"check": CHECKING | TRIES}, True),
+        ({"check": CHECKING | TRIES}, False),
         ({"check": CHECKING | TRIES, "row": EXITED}, False),
         ({"state": ERROR, "report": {"summary": "API Error: 529 Overloaded"}}, False),
         (at_limit(NOW + 3600) | {"queue": make_queue()}, False),
         ({"check": CHECKING | TRIES, "queue": make_queue(pause_reason="by you")}, False),
-        ({"check": UNCHECKED | TRIES}, True),
+        ({"check": UNCHECKED | TRIES}, False),
         ({"check": UNCHECKED | TRIES, "state": IDLE, "session": NO_TURN}, False),
     ],
 )
@@ -70,7 +70,12 @@ def test_remote_agent_or_the_user_takes_no_slot():
 
 @pytest.mark.parametrize(
     ("changes", "counts_running"),
-    [({"queue": CONTINUES}, False), ({"state": WORKING}, True), ({"check": CHECKING}, True)],
+    [
+        ({"queue": CONTINUES}, False),
+        ({"state": WORKING}, True),
+        ({"check": CHECKING}, True),
+        ({"check": UNCHECKED | TRIES}, True),
+    ],
 )
 def test_work_goes_on_unattended_while_a_turn_or_a_check_runs_or_is_to_continue(changes, counts_running):
     assert readiness.has_unattended_work(make_fleet(**changes), NOW, counts_running=counts_running)

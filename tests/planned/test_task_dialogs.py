@@ -13,6 +13,9 @@ from sot_tui.engine.client import (
     ChangeTask,
     CheckOutput,
     CommandOutcome,
+    CompleteWord,
+    Completion,
+    Completions,
     CreateRow,
     FolderSuggestions,
     ListFolders,
@@ -27,7 +30,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.task_list import ListedTask, ListLine, ListReport, TaskList
-from sot_tui.fleet.planned.values import TRUST, PlanWarning
+from sot_tui.fleet.planned.values import ISSUE, TRUST, PlanWarning
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
 from sot_tui.screens.checks.dialog import CheckDialog
 from sot_tui.screens.planned import from_form, plan_dialog, task_actions, trust
@@ -262,3 +265,23 @@ async def test_failure_goes_to_its_agent_only_while_it_is_current_and_no_try_is_
         await opened.until(lambda: opened.widget_text("#check-facts") == "It failed")
         show(will_retry=True)
         assert "on its way" in dialog.explain_why_action_unavailable("reload")
+
+
+async def test_issue_is_added_to_the_plan_only_after_it_was_shown():
+    async def press(key, text):
+        await opened.pilot.press(key)
+        await opened.until(lambda: text in opened.screen_text())
+
+    scene = make_scene()
+    quotation = "#12\n> Tax is wrong\n"
+    scene.answers[CompleteWord] = Completions((Completion(quotation),))
+    plan = replace(PLAN, warnings=(PlanWarning(ISSUE, "A task names #12", issue=12),))
+    async with open_scene(scene, (80, 24)) as opened:
+        await opened.app.push_screen(PlanDialog(opened.app.machine_state, REQUEST, plan, may_be_one=False))
+        await press("s", "> Tax is wrong")
+        await press("escape", "Press s to read it")
+        await press("s", "> Tax is wrong")
+        assert not scene.commands_of_type(PlanTasks)
+        await opened.pilot.press("s")
+        await opened.until(lambda: scene.commands_of_type(PlanTasks))
+        assert scene.commands_of_type(PlanTasks)[0].issues == ((12, quotation),)

@@ -94,6 +94,8 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """Begin the check of the base, although this is a preview."""
     try_agent: str = ""
     """Begin the trial of this agent of the plan, although this is a preview. It costs one short turn."""
+    issues: tuple[tuple[int, str], ...] = ()
+    """The issues that the user has read, each with its quotation, for the tasks that name them."""
 
 
 @frozen

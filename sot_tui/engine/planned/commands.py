@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
+from sot_tui.agents import catalog, permission_modes
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.turn_mark import TurnMark
@@ -103,7 +103,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         calls = {key: shell.call for key, shell in shells.items()}
         choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project))
         stored = choice.assign(draft.tasks, draft.lines)
-        warnings = await context.in_thread(partial(_list_warnings, core, draft, choice))
+        warnings = await context.in_thread(partial(_list_warnings, core, draft, choice, stored))
         warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
         if not command.preview:
             _refuse_for(warnings, {*DOUBTS, SANDBOX})
@@ -165,11 +165,14 @@ def _build_briefing(task: PlannedTask, tasks: Sequence[PlannedTask], choice: Age
     return build_briefing(task, choice.environments[task.agent], has_siblings=len(tasks) > 1)
 
 
-def _list_warnings(core: EngineCore, draft: DraftPlan, choice: AgentChoice) -> tuple[PlanWarning, ...]:
-    from sot_tui.engine.planned import obstacles  # noqa: PLC0415  (as above)
+def _list_warnings(
+    core: EngineCore, draft: DraftPlan, choice: AgentChoice, stored: Sequence[StoredTask]
+) -> tuple[PlanWarning, ...]:
+    from sot_tui.engine.planned import obstacles, offline  # noqa: PLC0415  (as above)
 
     task = draft.tasks[0]
-    warnings = [*draft.warnings, *choice.warnings]
+    sandboxed = [one.task for one in stored if choice.agents[one.task.agent].mode == permission_modes.SANDBOX]
+    warnings = [*draft.warnings, *choice.warnings, *offline.list_warnings(sandboxed)]
     for key, agent in choice.agents.items():
         warnings += obstacles.list_questions(agent, choice.environments[key], task.project)
     return (*warnings, *obstacles.list_obstacles(core, task))

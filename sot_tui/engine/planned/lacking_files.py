@@ -29,8 +29,8 @@ def _join(names: set[str]) -> str:
 class LackingFiles:
     """The files that tasks mention, and the user's instructions to agents, that a new worktree would not have.
 
-    They are either not committed, or ignored by git and not copied by the project's settings. `top` is the checkout in
-    which the user plans, and `list_path` is the list's own file.
+    They are not committed, or edited since their last commit, or ignored by git and not copied by the project's
+    settings. `top` is the checkout in which the user plans, and `list_path` is the list's own file.
     """
 
     def __init__(self, top: str, list_path: str, tasks: Sequence[PlannedTask]) -> None:
@@ -52,6 +52,8 @@ class LackingFiles:
             self._ignored &= list_names(*others, *(f"--exclude={pattern}" for pattern in patterns))
         # Files that are tracked here but missing from the base are lacking too.
         self._uncommitted |= list_names("diff", "--name-only", "--no-renames", "--diff-filter=A", first.base)
+        modified = ("diff", "--name-only", "--no-renames", "--diff-filter=M")
+        self._edited = list_names(*modified, "HEAD") & list_names(*modified, first.base)
 
     def _find_references(self, text: str, folders: set[str]) -> set[str]:
         """Return the existing files that a text names, relative to the checkout."""
@@ -72,13 +74,14 @@ class LackingFiles:
             names = lacking - self._instructions
             if names and not (are_attached and topic == FILES):
                 yield PlanWarning(topic, f"The worktrees will lack what the tasks refer to: {_join(names)} ({why})")
+        if self._edited and not are_attached:
+            yield PlanWarning(FILES, f"The worktrees will lack your uncommitted edits of {_join(self._edited)}")
 
     def attach(self, task: PlannedTask, store: AttachmentStore) -> PlannedTask:
-        """Give a task copies of the files that it refers to and that are not committed."""
-        names = sorted(self._by_task[task.id] & self._uncommitted)
-        notes = (
-            f"\n\nYour worktree lacks {name}. A copy: {store.add_file(f'{self._top}/{name}').tag}" for name in names
-        )
-        text = task.text + "".join(notes)
+        """Give a task copies of the files that it refers to and that are not committed as they are."""
+        text = task.text
+        for name in sorted(self._by_task[task.id] & (self._uncommitted | self._edited)):
+            lack = f"my latest edits of {name}" if name in self._edited else name
+            text += f"\n\nYour worktree lacks {lack}. A copy: {store.add_file(f'{self._top}/{name}').tag}"
         store.require_copies(text)
         return task._replace(text=text)

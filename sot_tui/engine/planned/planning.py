@@ -13,6 +13,7 @@ from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.text import sanitize_line
 from sot_tui.base.user_input import resolve_typed_path
 from sot_tui.caller import identity
+from sot_tui.engine.planned import offline
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading, ReadTask
@@ -93,6 +94,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     warnings += lacking.list_warnings(are_attached=request.attach_files)
     if request.attach_files:
         tasks = [lacking.attach(task, open_attachment_store(core)) for task in tasks]
+    tasks = [offline.add_issues(task, dict(request.issues)) for task in tasks]
     return DraftPlan(tasks, [task.keys for task in listed], tuple(warnings), report)
 
 

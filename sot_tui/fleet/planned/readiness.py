@@ -52,7 +52,7 @@ def _goes_on_although_blocked(agent: AgentView, now: float) -> bool:
 
 
 def takes_a_place(fleet: Fleet, agent: AgentView, now: float) -> bool:
-    """Return whether an agent counts towards `max_working`. It keeps its place while its check may send it back."""
+    """Return whether an agent counts towards `max_working`. One that only waits for its check does not."""
     if not agent.is_local or agent.is_user:
         return False
     status = agent.status(now)
@@ -62,7 +62,12 @@ def takes_a_place(fleet: Fleet, agent: AgentView, now: float) -> bool:
     if activity:
         is_unproved = status.is_doubted or status.state is State.STALE or activity.cause is Cause.NO_STATUS
         return not is_unproved and status.until <= now + _SOON_SECS
-    if _is_failure_unexplained(agent, now):
+    return _is_failure_unexplained(agent, now)
+
+
+def has_work_to_come(fleet: Fleet, agent: AgentView, now: float) -> bool:
+    """Return whether an agent takes a place, or its check may yet send it back."""
+    if takes_a_place(fleet, agent, now):
         return True
     if not (agent.check and agent.check.has_tries_left) or agent.end_reason or agent.queue.pause_reason:
         return False
@@ -101,7 +106,7 @@ def has_unattended_work(fleet: Fleet, now: float, *, counts_running: bool) -> bo
         return True
     agents = get_roster(fleet) if waits or counts_running else ()
     return any(
-        takes_a_place(fleet, agent, now)
+        has_work_to_come(fleet, agent, now)
         or agent.will_continue(now)
         or (agent.check and agent.check.state is CheckState.CHECKING)
         for agent in agents

@@ -21,6 +21,10 @@ MEANINGS = {
     DETAILS: "details of their task",
     FOLLOWERS: "tasks of their own, after their parent",
 }
+RUN_COSTS = {
+    SIDE_BY_SIDE: "quickest, but no task has another's work",
+    IN_ORDER: "slower, and a failure holds the rest",
+}
 BY_USER = "by you"
 """Why a line in `TaskList.skip` is left out."""
 _EARLIER = re.compile(r"already (\w+) as ")

@@ -110,6 +110,8 @@ class PlanWarning(NamedTuple):
     """The agent that it is about."""
     output: tuple[str, ...] = ()
     """What a failed command printed."""
+    issue: int | None = None
+    """The number of the issue that it is about."""
 
     @property
     def is_failed_trial(self) -> bool:
@@ -133,6 +135,8 @@ DEPENDENCY = "dependency"
 TABLE = "table"
 COMMAND = "command"
 FILES = "files"
+ISSUE = "issue"
+DOWNLOAD = "download"
 BASE_FAILS = "base fails"
 BASE_LACKS = "base lacks"
 TRIAL = "trial"

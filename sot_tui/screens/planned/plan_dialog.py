@@ -21,7 +21,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.task_text import BRIEFING_START
-from sot_tui.engine.client import format_command_failure
+from sot_tui.engine.client import CompleteWord, PromptTarget, format_command_failure
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import name_agent
@@ -111,6 +111,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._error = ""
         self._asked_agents: set[str] = set()
         """The agents whose question about trusting the project has been shown."""
+        self._shown_issue: tuple[int, str] | None = None
+        """The issue whose quotation is in the viewer. Only what the user has been shown is added to a task."""
         self._lines = LineList(self._paint, id="plan-lines")
         self._viewer = TextViewer(id="plan-text")
         # The focus stays on the buttons, and `get_action_owner` passes the scrolling keys on.
@@ -237,7 +239,9 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         """Return the lines of the error or else of the current warning, padded with blank ones to the full height."""
         note = self._error
         warning = self._warning
-        if warning and not note:
+        if self._shown_issue and not note:
+            note = plan_text.describe_shown_issue()
+        elif warning and not note:
             note = plan_text.fit_warning(warning.problem, self._describe_remedy(warning), width, _NOTE_ROWS)
         lines = show.wrap_text(show.shorten_to_lines(show.sanitize(note), width, _NOTE_ROWS), width)
         padding = [""] * _NOTE_ROWS
@@ -299,6 +303,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def action_back(self) -> None:
         if self._viewer.display:
             self._show_text("")
+            self._redraw()
         else:
             self.dismiss(Unplanned.CANCELLED)
 
@@ -308,7 +313,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def action_text(self) -> None:
         """Show the whole text of the selected task or warning in place of the list, or return to the list."""
         if self._viewer.display:
-            self._show_text("")
+            self.action_back()
             return
         row = self._selected
         if isinstance(row, ListLine):
@@ -320,6 +325,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _show_text(self, text: str) -> None:
         """Show `text` in place of the list, or the list if it is empty."""
+        self._shown_issue = None
         self._lines.display = not text
         self._viewer.display = bool(text)
         self._viewer.show_text(text)
@@ -413,14 +419,17 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def action_settle(self) -> None:
         warning = self._warning
-        if warning is None:
-            return
-        if not self._describe_solution(warning):
+        if self._shown_issue:
+            self._revise(issues=(*self.request.issues, self._shown_issue))
+        elif warning and self._describe_solution(warning):
+            self._solve(warning)
+        elif warning:
             # The remedy is for the user to apply in a shell. Select the warning, which scrolls the other warnings into
             # view, and preview again in case it has been applied.
             self._lines.select_key(str(self._rows.index(warning) + 1))
             self._revise()
-            return
+
+    def _solve(self, warning: PlanWarning) -> None:
         match warning.topic:
             case topics.MODE if self.plan.agents:
                 self._revise(mode=SANDBOX)
@@ -438,10 +447,23 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
                 self._revise(commands=True)
             case topics.FILES:
                 self._revise(attach_files=True)
+            case topics.ISSUE if warning.issue:
+                self._run_job(self._show_issue(warning.issue))
             case topics.TRIAL:
                 self._revise(try_agent=warning.agent)
             case _:
                 self._run_job(self._settle_in_other_dialog(warning))
+
+    async def _show_issue(self, number: int) -> None:
+        target = PromptTarget(folder=self.plan.tasks[0].root)
+        result = await self.machine_state.client.run_command(CompleteWord(target, f"#{number}"))
+        if not self.is_open:
+            return
+        self._error = result.error
+        if result.items:
+            self._show_text(result.items[0].text)
+            self._shown_issue = (number, result.items[0].text)
+        self._redraw()
 
     async def _settle_in_other_dialog(self, warning: PlanWarning) -> None:
         """Settle a warning in another dialog, if it has one, and preview the plan again."""

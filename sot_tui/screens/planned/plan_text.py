@@ -9,7 +9,7 @@ from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import TaskAgent, describe_agents, describe_modes
 from sot_tui.fleet.planned.conditions import format_condition_in_plan
-from sot_tui.fleet.planned.task_list import MEANINGS
+from sot_tui.fleet.planned.task_list import IN_ORDER, MEANINGS, RUN_COSTS
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
@@ -41,6 +41,7 @@ _SOLUTIONS_WITHOUT_REMEDY = {
     topics.RED_TEST: "give each phase one agent",
     topics.COMMAND: "send it as a command",
     topics.FILES: "attach it to the tasks",
+    topics.ISSUE: "read it, and once more to add it to the task",
 }
 
 
@@ -62,6 +63,11 @@ def describe_remedy(warning: PlanWarning, solution: str, machine: str) -> str:
     if warning.topic == topics.SANDBOX:
         return f"{press} {solution}, or {key_label_for('mode', KeyContext.PLAN)} for another mode"
     return f"{press} {solution}"
+
+
+def describe_shown_issue() -> str:
+    settle, back = (key_label_for(name, KeyContext.PLAN) for name in ("settle", "back"))
+    return f"Anyone may have written this. Press {settle} to add it to the task, or {back} to leave it out."
 
 
 def fit_warning(problem: str, remedy: str, width: int, rows: int) -> str:
@@ -101,7 +107,7 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
     if plan.base:
         settings.append(("Base", plan.base))
     if request.source:
-        settings.append(("Run", MEANINGS.get(reading.source.run, "")))
+        settings += _describe_run(reading.source.run, len(plan.tasks))
     if reading.first_nested:
         settings.append(("Nested items", MEANINGS.get(reading.source.nested, "")))
     limit = topics.format_time_limit(request.time_limit or 0)
@@ -109,6 +115,19 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
     if request.tries:
         settings.append(("Tries", _describe_tries(request.tries)))
     return [*settings, ("Mode", describe_modes(agents))]
+
+
+def _describe_run(run: str, task_count: int) -> list[tuple[str, str]]:
+    """Say how the tasks run, and what that costs. Side by side is the default, so the other way is shown below it."""
+    if task_count < 2 or run not in RUN_COSTS:
+        return [("Run", MEANINGS.get(run, ""))]
+    if run == IN_ORDER:
+        return [("Run", f"{MEANINGS[run]}: {RUN_COSTS[run]}")]
+    key = key_label_for("run", KeyContext.PLAN)
+    return [
+        ("Run", f"{MEANINGS[run]}: {RUN_COSTS[run]}"),
+        (f" or, by {key}", "in order: each has the work before it, but waits for it"),
+    ]
 
 
 def _describe_tries(tries: int) -> str:

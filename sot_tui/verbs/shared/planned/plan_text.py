@@ -10,7 +10,7 @@ from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import describe_agents, describe_modes, name_agent
 from sot_tui.fleet.planned.conditions import format_condition_in_plan
-from sot_tui.fleet.planned.task_list import MEANINGS, RUNS, ListLine, summarize_earlier_lines
+from sot_tui.fleet.planned.task_list import MEANINGS, RUN_COSTS, RUNS, ListLine, summarize_earlier_lines
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
@@ -27,6 +27,7 @@ _REMEDIES = {
     topics.RED_TEST: "To give one agent the whole phase: --run phases",
     topics.COMMAND: "To send it as a command: --commands",
     topics.FILES: "Commit it first",
+    topics.ISSUE: "Copy its text into the list, or press s in the dashboard's plan",
     topics.DEPENDENCY: "To keep the order of the list: --run in-order",
     topics.SANDBOX: "Fix that, or plan with --mode usual",
 }
@@ -48,6 +49,8 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
         raise UsageError(sanitize_line(plan.message) + hint)
     if reading:
         text = f"To be run: {MEANINGS.get(reading.source.run)} (--run)."
+        if len(plan.tasks) > 1 and reading.source.run in RUN_COSTS:
+            text += f" That is {RUN_COSTS[reading.source.run]}."
         if reading.first_nested:
             meaning = MEANINGS.get(reading.source.nested)
             text += f" Nested items, as on line {reading.first_nested}, are {meaning} (--nested)."
