@@ -1,4 +1,4 @@
-"""Planned tasks: twenty beside the ideal schedule, the memory of 200 finished ones, and the CPU for 200 that wait.
+"""Planned tasks: the schedule of twenty, the memory of 200 finished ones, and the CPU for 200 that wait.
 
 A script plays the agent, so the schedule leaves out the time that a real agent takes to start.
 Each task gets a worktree, a set-up and a check.
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 _TASKS = 20
 _AT_ONCE = 4
 _TASK_SECS = 30
+_CHECK_SECS = 60
 _WAITING = 200
 _FINISHED = 200
 _REST_SECS = 10
@@ -39,6 +40,12 @@ def figures(folder: Path) -> Iterator[Figure]:
         ideal = _TASKS / _AT_ONCE * _TASK_SECS
         once = cache(partial(_run_tasks, night))  # a warm-up would take as long again
         yield Figure(name, once, lambda: ideal, 1, "<= 1.1", rounds=1, peer="ideal")
+    with open_night(folder / "slow-check") as night:
+        # The base passes at once, so that its trial does not count.
+        night.set_check(f"if ls f[0-9]* >/dev/null 2>&1; then sleep {_CHECK_SECS}; fi")
+        name = f"the same, each with a check of {_CHECK_SECS} s and two tries"
+        checked = cache(partial(_run_tasks, night, "--tries", "2"))
+        yield Figure(name, checked, once, 1, "<= 1.2", rounds=1, peer="with an instant check")
     with open_night(folder / "finished") as night:
         night.use_script_with_conversation()
         night.allow(2 * _AT_ONCE)
@@ -66,11 +73,11 @@ def open_night(folder: Path) -> Iterator[Any]:
         yield night
 
 
-def _run_tasks(night: Any) -> float:
+def _run_tasks(night: Any, *options: str) -> float:
     """Return the seconds from planning to the end of the last task."""
     began = time.time()
     ended = night.machine.write("ended", "")
-    night.plan_list("".join(f"- sleep {_TASK_SECS}; touch f{n}; echo >>{ended}\n" for n in range(_TASKS)))
+    night.plan_list("".join(f"- sleep {_TASK_SECS}; touch f{n}; echo >>{ended}\n" for n in range(_TASKS)), *options)
     while ended.stat().st_size < _TASKS:
         time.sleep(0.5)
     return float(ended.stat().st_mtime - began)

@@ -16,6 +16,14 @@ CONTEXT_START = "\n\n---\nThis task is from "
 """In the prompt of a task from a list, this separates the task's own text from the list's context."""
 TRIAL_START = "This is only a trial of whether you can run the project's check."
 """Begins the prompt of a trial, which is no task of the user's."""
+BRANCH_UPKEEP_PROMPT = re.compile(
+    r"Your branch \S+ (?:conflicts with|builds on work that has|adds conflict markers|points at submodule commits) "
+    r"|Your branch is to land after "
+    r"|Your work (?:is on a detached head,|cannot be merged while) "
+    r"|Earlier commits of your branch \S+ were merged into "
+    r"|Please commit your work on \S+, so that "
+)
+"""Matches the start of the prompts in `work/merges/prompts.py` that ask for no new work."""
 BRIEFING_START = "\n\n---\nFrom sot-tui, which runs this task:\n"
 """This comes before the briefing, for an agent that gets that with its first prompt."""
 

@@ -17,6 +17,7 @@ from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check, has_ended_with_question
+from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, TaskStatus
 from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
@@ -151,9 +152,16 @@ class AgentListEntry(NamedTuple):
 
     @property
     def awaits_decision(self) -> bool:
-        """Whether it is a task whose move is the user's, and which they have neither accepted nor put aside."""
+        """Whether it is a task whose move is the user's, and which they have not put aside or accepted as it is."""
         is_users_move = self.task_status is not None and self.task_status.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW}
-        return is_users_move and self.sort_key.section <= AgentListSection.REVIEW
+        return (is_users_move and self.sort_key.section <= AgentListSection.REVIEW) or self.has_unread_resolution
+
+    @property
+    def has_unread_resolution(self) -> bool:
+        """Whether it is an accepted task whose agent has resolved a conflict since the user last decided."""
+        is_accepted = self.task_status is not None and self.task_status.phase is Phase.ACCEPTED
+        decision = self.agent.decision
+        return is_accepted and decision is not None and decision.has_unread_resolution and not self.mark.accepted
 
     @property
     def is_blocked(self) -> bool:
@@ -397,6 +405,21 @@ def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since
     return SortKey(section, rank, 0.0, by_name, entry.identity)
 
 
+@cache_last_result
+def count_busy_agents(overview: AgentListSnapshot) -> tuple[str, ...]:
+    """Count the lines under "Working" by what they do, as in `3 working`, `5 checking` and `1 waiting`."""
+    busy = (entry for entry in overview.entries.values() if entry.sort_key.section is AgentListSection.WORKING)
+    counts = Counter(map(_name_occupation, busy))
+    return tuple(f"{counts[word]} {word}" for word in ("working", "checking", "waiting") if counts[word])
+
+
+def _name_occupation(entry: AgentListEntry) -> str:
+    task = entry.task_status
+    if task and task.phase is Phase.CHECKING:
+        return "checking"
+    return "waiting" if task and task.is_waiting else "working"
+
+
 def _is_busy(entry: AgentListEntry) -> bool:
     """Return whether an agent is working, is being checked, or has just started and is about to get a task."""
     if entry.task_status and entry.task_status.phase in {Phase.WORKING, Phase.CHECKING}:
@@ -553,9 +576,7 @@ def format_window_title(
         phrases.insert(0, format_waiting_agent_count(needs).lower())
     if messages:
         phrases.append(f"{messages} messages" if messages > 1 else f"{messages} message")
-    working = sections[AgentListSection.WORKING]
-    if working:
-        phrases.append(f"{working} working")
+    phrases += count_busy_agents(overview)
     title = f"sot {fleet.host}".rstrip()
     status = ", ".join(phrases)
     return f"{title}: {status}" if status else title

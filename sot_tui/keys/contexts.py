@@ -31,7 +31,7 @@ class KeyContext(Enum):
     PLAN = "in a plan"
     PROJECT = "when you set up a project"
     MERGE = "when you merge"
-    PICK_TARGET = "while you choose a branch to merge into"
+    PICK_TARGET = "while you choose a branch to merge into, or tasks to go on from"
     MERGE_QUEUE = "in the merge queue"
     CHECK = "at a check's output"
     PULL_REQUEST = "at a pull request"

@@ -80,9 +80,9 @@ def choose_status_for_terminal_tab(agents: overview.AgentListSnapshot, *, sees_a
         else:
             state = report.DONE
         return TabStatusReport(state, sanitize_line(message, MAX_NOTIFICATION_CHARS))
-    working = sum(entry.sort_key.section is overview.AgentListSection.WORKING for entry in agents.entries.values())
-    if working:
-        return TabStatusReport(report.WORKING, f"{working} working")
+    busy = overview.count_busy_agents(agents)
+    if busy:
+        return TabStatusReport(report.WORKING, ", ".join(busy))
     return TabStatusReport(report.IDLE, overview.format_waiting_agent_count(0)) if sees_all_agents else NO_STATUS
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
+from itertools import product
 
 from sot_tui.base.errors import UnreadableError, describe_error
 from sot_tui.base.git.status import PredictedConflict
@@ -75,6 +76,17 @@ def _list_overlapping_pairs(paths: Mapping[str, _ChangedPaths]) -> list[tuple[st
     return sorted(pairs)
 
 
+def _list_chain(top: str, by_top: Mapping[str, GitSnapshot]) -> list[str]:
+    """Return a checkout and those of the tasks that it builds on, the nearest first."""
+    tasks = {snapshot.work_tree.branch: other for other, snapshot in by_top.items() if snapshot.work_tree.base}
+    chain = [top]
+    while True:
+        below = tasks.get(by_top[chain[-1]].work_tree.base)
+        if below is None or below in chain:
+            return chain
+        chain.append(below)
+
+
 def _get_merge_target_branch(snapshot: GitSnapshot) -> str:
     """Return the branch that a checkout's work will end up on: its base, or its own branch if it has no base."""
     return snapshot.work_tree.base or snapshot.work_tree.branch
@@ -126,23 +138,47 @@ class ConflictForecaster:
                     result = merger.merge_with_base(snapshot, paths[top])
                     with_base[top] = result.paths
                     record_conflict(top, snapshot.base, result, is_base=True)
-            for top, other_top in _list_overlapping_pairs(paths):
+            chains = {top: _list_chain(top, by_top) for top in by_top}
+            between: dict[frozenset[str], _TrialMergeConflicts] = {}
+            pairs = [pair for pair in _list_overlapping_pairs(paths) if _can_meet(pair, chains, by_top, busy)]
+            for top, other_top in pairs:
                 one = by_top[top]
                 other = by_top[other_top]
-                are_both_busy = top in busy and other_top in busy
-                if not are_both_busy and _get_merge_target_branch(one) == _get_merge_target_branch(other):
-                    result = merger.merge_checkouts(one, other)
-                    if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
-                        result = _keep_conflicts_between_checkouts(
-                            result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
-                        )
-                    record_conflict(top, _format_checkout_name(other), result, is_base=False)
-                    record_conflict(other_top, _format_checkout_name(one), result, is_base=False)
+                result = merger.merge_checkouts(one, other)
+                if one.fork != other.fork:  # one side contains newer commits of the base, which are not its work
+                    result = _keep_conflicts_between_checkouts(
+                        result, paths[top], paths[other_top], with_base[top] + with_base[other_top]
+                    )
+                between[frozenset((top, other_top))] = result
+            for top, other_top in pairs:
+                result = _drop_inherited_conflicts(chains[top], chains[other_top], between)
+                record_conflict(top, _format_checkout_name(by_top[other_top]), result, is_base=False)
+                record_conflict(other_top, _format_checkout_name(by_top[top]), result, is_base=False)
         finally:
             merger.close()
         # Keeping only the results that were used stops the cache from growing.
         self._results = merger.used_results
         return forecasts
+
+
+def _can_meet(
+    pair: tuple[str, str], chains: Mapping[str, list[str]], by_top: Mapping[str, GitSnapshot], busy: Collection[str]
+) -> bool:
+    """Return whether two checkouts are to be compared: they end up on one branch, and neither builds on the other."""
+    top, other_top = pair
+    if (top in busy and other_top in busy) or top in chains[other_top] or other_top in chains[top]:
+        return False
+    target, other_target = (_get_merge_target_branch(by_top[chains[member][-1]]) for member in pair)
+    return target == other_target
+
+
+def _drop_inherited_conflicts(
+    chain: list[str], other_chain: list[str], between: Mapping[frozenset[str], _TrialMergeConflicts]
+) -> _TrialMergeConflicts:
+    """Return the conflicts of the first tasks of two chains, without the files in which tasks below them conflict."""
+    own, *lower = (frozenset(pair) for pair in product(chain, other_chain))
+    inherited = {path for pair in lower if pair in between and pair != own for path in between[pair].paths}
+    return between[own]._replace(paths=tuple(path for path in between[own].paths if path not in inherited))
 
 
 def _keep_conflicts_between_checkouts(

@@ -53,4 +53,4 @@ def test_no_resolution_undoes_another_when_conflicts_are_sent_back_together(mach
     subjects = git(night.project, "log", "--first-parent", "--format=%s", "-4").splitlines()
     sent_back = sorted(name for name, _ in order)
     (first,) = set("abcd").difference(sent_back)  # the tasks run side by side, and the first to finish lands first
-    assert sorted(subjects) == [f"Add the rate {first}", *(f"Merge branch 'wt/{name}'" for name in sent_back)]
+    assert sorted(subjects) == [f"Add the rate {first}", *(f'Merge "Add the rate {name}"' for name in sent_back)]

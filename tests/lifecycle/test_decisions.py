@@ -20,6 +20,7 @@ from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.turns.turn_numbers import number_turns
+from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.merges import MergeQueueEntry
@@ -96,9 +97,9 @@ class FinishedTask:
     async def accept(self):
         return await self.engine.core.handle(AcceptTask(AGENT, await read_version(self.core, str(self.folder))))
 
-    async def send_back(self, *, is_delivered=True):
-        await self.core.get(VersionTracker).keep_through_resolution(self.agent, "back")
-        await self.show(queue=PromptQueue((QueuedPrompt("back", "Resolve it", is_sending=is_delivered),)))
+    async def send_back(self, *, is_delivered=True, prompt_id="back"):
+        await self.core.get(VersionTracker).keep_through_resolution(self.agent, prompt_id)
+        await self.show(queue=PromptQueue((QueuedPrompt(prompt_id, "Resolve it", is_sending=is_delivered),)))
         await self.show()
 
 
@@ -154,6 +155,24 @@ async def test_resolution_keeps_an_acceptance_for_its_one_turn(task):
     assert task.phase is Phase.ACCEPTED
     await task.take_turn("unread = True\n")
     assert task.phase is Phase.TO_REVIEW
+
+
+async def test_resolution_is_unread_until_the_task_is_accepted_again(task):
+    def is_warned_of():
+        warnings = list_merge_warnings(task.core.fleet, task.agent, task.engine.clock.now())
+        return "You have not reviewed how its conflict was resolved" in warnings
+
+    await task.start_service()
+    await task.accept()
+    await task.send_back()
+    await task.take_turn()
+    assert not is_warned_of()
+    await task.send_back(prompt_id="again")
+    await task.take_turn("rate = 21\n")
+    assert (task.phase, is_warned_of()) == (Phase.ACCEPTED, True)
+    assert read_decisions(task.core.home.disk, os.environ)["task:tax"].has_unread_resolution
+    await task.accept()
+    assert (task.phase, is_warned_of()) == (Phase.ACCEPTED, False)
 
 
 @pytest.mark.parametrize("case", ["the prompt was removed", "the turn came much later", "it was not accepted"])

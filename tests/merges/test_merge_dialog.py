@@ -3,10 +3,13 @@
 import pytest
 
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.screens.merges.opening import open_merge_dialog
+from sot_tui.work import new_worktree
+from tests.merges.project import LONG_AGO
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 from tests.support.screens.mail_fixtures import read_inbox
-from tests.support.screens.real_engine import joined_dashboard
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -120,3 +123,33 @@ def test_failed_setup_runs_again_until_it_has_succeeded_once(project, machine):
     assert "Ends a Removes" in project.merge("a")
     until(lambda: row.line() is None)
     assert not project.tree("a").exists()
+
+
+async def test_each_project_keeps_its_own_method(project, comm_home):
+    project.git("config", "sot-tui.check", "true")
+    project.git("config", "sot-tui.method", "squash")
+    project.agent("a")
+    others = {}
+    for name, method in (("beta", "merge"), ("gamma", "pr")):
+        others[name] = project.work.parent / name
+        project.git("clone", "-q", str(project.work), str(others[name]))
+        for key, value in (("check", "true"), ("method", method)):
+            project.git("config", f"sot-tui.{key}", value, at=others[name])
+        new_worktree.create_worktree(str(others[name]), name)
+        folder = project.work.parent / "worktrees" / f"{name}-wt-{name}"
+        project.save(folder, {name: "x\n"})
+        put_entries(project.box.comm, **{name: {"root": str(folder), "state": "idle", "last_seen": LONG_AGO}})
+    project.register_agent("a")
+    async with joined_dashboard(comm_home, (120, 40)) as opened:
+        open_merge_dialog(
+            opened.app,
+            opened.app.machine_state,
+            [opened.app.machine_state.find_agent_list_entry(name) for name in ("a", *others)],
+        )
+        for text in ("alpha (squash), beta (merge)", "Its project lands by pull request", "(y)"):
+            await opened.until(lambda text=text: text in opened.screen_text())
+        await opened.pilot.press("y")
+        await opened.until(lambda: (project.work / "a").exists() and (others["beta"] / "beta").exists())
+    assert "Squashed-from" in project.git("log", "-1")
+    assert "Squashed-from" not in project.git("log", "-1", at=others["beta"])
+    assert not (others["gamma"] / "gamma").exists()

@@ -224,6 +224,32 @@ def test_plan_names_lacking_files_and_can_attach_them(night, machine):
     assert "files" not in [warning["topic"] for warning in plan["warnings"]]
 
 
+def test_plan_names_an_edited_file_and_can_attach_it(night, machine):
+    (night.project / ".gitignore").write_text(".env\ninstalled\ntonight\n")
+    fields = {"root": str(night.project), "tasks": [{"text": "Tidy .gitignore"}], "preview": True, "shown": 1}
+    problems = [warning["problem"] for warning in machine.run_engine_command("plan_tasks", **fields)["warnings"]]
+    assert "The worktrees will lack your uncommitted edits of .gitignore" in problems
+    plan = machine.run_engine_command("plan_tasks", **fields, attach_files=True)
+    assert "lacks my latest edits of .gitignore. A copy: [File " in plan["shown_text"]
+    assert "files" not in [warning["topic"] for warning in plan["warnings"]]
+
+
+def test_task_holds_no_place_during_its_check_and_goes_first_when_it_is_sent_back(night, machine):
+    night.use_script_with_conversation()
+    night.set_check("if [ -e a ]; then sh ~/gate; exit 1; fi")
+    night.plan("a", "touch a", tries=2)
+    night.plan("b", "until [ -e ~/finish ]; do sleep 0.1; done; touch b")
+    night.plan("c", "touch c")
+    night.wait_for(a="checking", b="working")
+    machine.write("go", "")
+    until(lambda: night.lines()["shop/a"]["queue"]["count"], night.describe)
+    assert len(night.heard()) == 2
+    machine.write("finish", "")
+    until(lambda: len(night.heard()) == 4, night.describe)
+    assert "check failed" in night.heard()[2]
+    assert night.heard()[3] == "touch c"
+
+
 def test_task_that_begins_with_a_slash_is_text_unless_it_is_confirmed(night, machine):
     assert night.plan_list("- /clear the basket", "--show", "1") == "`/clear` the basket\n"
     assert night.plan_list("- /clear the basket", "--show", "1", "--commands") == "/clear the basket\n"

@@ -588,6 +588,7 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         turn_started=logged.turn_started,
         answered_at=logged.answered_at,
         is_mail_turn=logged.is_mail_turn,
+        is_upkeep_turn=logged.is_upkeep_turn,
         prompted_at=logged.prompted_at,
     )
     if report.state == IDLE:

@@ -108,6 +108,8 @@ class Session(NamedTuple):
     """When the last turn began, not counting turns started by a notice of new mail; 0 if unknown."""
     answered_at: float | None = None
     """Like `finished`, but also if an earlier process ran the turn."""
+    is_upkeep_turn: bool = False
+    """One of our prompts about the branch, such as to resolve a conflict, has started the last turn."""
 
 
 def drop_future_start(started_at: float, now: float) -> float:

@@ -54,6 +54,8 @@ class Decision(NamedTuple):
     """The last turns before the decision and before the reading of `version`. None from an earlier release."""
     known_events: tuple[float, ...] | None = None
     """The check result, merge and returned request that the task had then, each identified by its time."""
+    has_unread_resolution: bool = False
+    """The acceptance was kept through a resolution, and the user has not accepted the result since."""
 
     def covers(self, turn: TurnMark) -> bool:
         """Return whether the user has decided since this turn."""

@@ -47,3 +47,12 @@ class UnblockTask(UsesCallerEnvironment, Command[UnblockResult], name="unblock_t
     """Move a task off rejected work, bring its folder back, or work out what its agent must do before it can land."""
 
     agent: str
+
+
+@frozen
+class FollowTasks(UsesCallerEnvironment, Command[UnblockResult], name="follow_tasks", access=USER_ONLY, if_refused=""):
+    """Let a task go on from the work of others. The result has the prompt that tells its agent."""
+
+    agent: str
+    predecessors: tuple[str, ...]
+    """They are chained in this order, unless one already follows another."""

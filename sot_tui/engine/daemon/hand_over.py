@@ -75,7 +75,7 @@ def _has_work_for_other_terminals(fleet: Fleet, now: float) -> bool:
             continue
         if agent.queue.prompts and not agent.queue.pause_reason:
             return True
-        if agent.check and readiness.takes_a_place(fleet, agent, now):
+        if agent.check and readiness.has_work_to_come(fleet, agent, now):
             return True
     return any(check.state is CheckState.CHECKING for check in fleet.checks.values())
 

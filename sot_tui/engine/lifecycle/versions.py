@@ -96,7 +96,7 @@ class VersionTracker:
                 await self._store.save({agent.task_id: decision._replace(resolution=resolution)})
 
     async def keep_through_move(self, agent: AgentView, old_version: str, new_version: str) -> None:
-        """If a task was accepted before it was moved off rejected work, let it stay so. Its own change is the same."""
+        """If a task was accepted before it was moved onto another base, let it stay so. Its own change is the same."""
         async with self._store:
             decision = self._core.fleet.decisions.get(agent.task_id)
             if decision and decision.accepted_version == old_version:
@@ -258,7 +258,10 @@ def _apply_version(decision: Decision, turn: AgentTurn) -> Decision | None:
         return decision
     if resolution := decision.resolution:
         is_resolved = resolution.turn_started and turn.has_finished
-        return decision._replace(accepted_version=version, resolution=None) if is_resolved else decision
+        if not is_resolved:
+            return decision
+        is_unread = decision.has_unread_resolution or version != decision.accepted_version
+        return decision._replace(accepted_version=version, resolution=None, has_unread_resolution=is_unread)
     # Without a turn it is kept, because a landing or its undo may change the files and change them back.
     is_decided_version = version in {decision.accepted_version, decision.rejected_version}
     return decision if decision.covers(turn.mark) or is_decided_version else None

@@ -21,7 +21,7 @@ from sot_tui.engine.merges.store import MergeJob
 from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.pulls.values import CombinedRequest
 from sot_tui.work import removal
-from sot_tui.work.decisions import obstacles
+from sot_tui.work.decisions import chaining, obstacles
 from sot_tui.work.merges.context import MergeContext, MergeResult
 from sot_tui.work.outcomes import lost_folders
 from sot_tui.work.pulls.combined import following
@@ -60,10 +60,8 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
             return removal.discard_worktree_of_removed_agent(
                 home, task["folder"], RemovalConsent(tuple(task.get("ignored", ())))
             )
-        case "unblock":
-            return obstacles.remove_obstacle(context, task["folder"])
-        case "restore":
-            return lost_folders.restore_folder_of_agent(task["folder"])
+        case "unblock" | "go on" | "restore":
+            return _lead_on(context, task)
         case "follow":
             end = following.follow_request(context, task["common"], decode_stored(CombinedRequest, task["request"]))
             return [end] if end else []
@@ -72,6 +70,15 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
     return _land_jobs(engine, context, task)
+
+
+def _lead_on(context: MergeContext, task: dict[str, Any]) -> object:
+    folder = task["folder"]
+    if task["task"] == "restore":
+        return lost_folders.restore_folder_of_agent(folder)
+    if task["task"] == "go on":
+        return chaining.go_on_from(context, folder, task["others"])
+    return obstacles.remove_obstacle(context, folder)
 
 
 def _land_jobs(engine: WorkerConnection, context: MergeContext, task: dict[str, Any]) -> object:

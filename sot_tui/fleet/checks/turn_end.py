@@ -25,6 +25,8 @@ def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:
     ending = session.answer_end
     if has_only_read_mail_since(earlier, agent):  # the question may be too far back in the log
         ending = endings.keep_question(earlier.answer_end, ending)
+    elif session.is_upkeep_turn:  # as may the headline
+        ending = endings.keep_headline(earlier.answer_end, ending)
     return TurnEnd(
         session.turn_started or earlier.began_at,
         ending,

@@ -16,6 +16,7 @@ from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.merges import MergeState, find_last_merge
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
@@ -25,7 +26,7 @@ from sot_tui.pulls.values import MERGED
 
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
-    from sot_tui.base.git.status import GitStatus
+    from sot_tui.base.git.status import GitStatus, PredictedConflict
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
@@ -222,10 +223,12 @@ def _find_obstacle(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn
     git = fleet.git.get(agent.work_folder)
     if check:
         unfinished = check.doubts.unfinished_merge
+        base = check.base
         conflicts = check.conflicts
         is_detached = check.state is CheckState.NOT_RUN and bool(check.commit) and not check.branch
     elif git:
         unfinished = git.unfinished_operation
+        base = git.base
         conflicts = git.base_conflicts
         is_detached = bool(git.head) and not git.branch
     else:
@@ -233,8 +236,27 @@ def _find_obstacle(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn
     if unfinished:
         return Finding(Cause.UNFINISHED_MERGE, unfinished, turn_at)
     if conflicts:
-        return Finding(Cause.CONFLICT, ", ".join(conflicts), turn_at)
+        return Finding(Cause.CONFLICT, f"{base} in {', '.join(conflicts)}", turn_at)
+    rivals = list_conflicts_with_sent_tasks(fleet, agent).values()
+    if rivals:
+        detail = "; ".join(f"{conflict.branch} in {', '.join(conflict.paths)}" for conflict in rivals)
+        return Finding(Cause.CONFLICT, detail, turn_at)
     return Finding(Cause.NO_BRANCH, since=turn_at) if is_detached else None
+
+
+def list_conflicts_with_sent_tasks(fleet: Fleet, agent: AgentView) -> dict[AgentView, PredictedConflict]:
+    """Return the tasks in a combined pull request because of which this one was left out of it."""
+    git = fleet.git.get(agent.work_folder)
+    merge = find_last_merge(fleet.merges, agent.id) if git and git.conflicts else None
+    if not (git and merge and merge.state is MergeState.FAILED):
+        return {}
+    conflicts = {(git.common, conflict.branch): conflict for conflict in git.conflicts if not conflict.is_base}
+    rivals = {}
+    for other in get_roster(fleet):
+        status = fleet.git.get(other.work_folder) if other.pull_request.part else None
+        if status and (status.common, status.branch) in conflicts:
+            rivals[other] = conflicts[status.common, status.branch]
+    return rivals
 
 
 def _find_loss_of_folder(fleet: Fleet, agent: AgentView) -> Finding | None:

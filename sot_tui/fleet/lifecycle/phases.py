@@ -74,7 +74,7 @@ class Cause(Enum):
     # needs you, since it cannot land
     FOLLOWS_REJECTED = "builds on rejected work"
     UNFINISHED_MERGE = "cannot be merged yet"
-    CONFLICT = "conflicts with its base"
+    CONFLICT = "has a conflict"
     NO_BRANCH = "is on no branch"
     NO_FOLDER = "has lost its folder"
 
@@ -135,6 +135,7 @@ RESULT_PROBLEMS = frozenset(
 _OBSTACLES = frozenset(
     {Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.CONFLICT, Cause.NO_BRANCH, Cause.NO_FOLDER}
 )
+_WAITS = frozenset({Cause.RETRY, Cause.CONTINUES, Cause.WAKE_UP, Cause.MAIL, Cause.ANSWER, Cause.WAIT})
 _CAME_BACK = frozenset({Cause.DID_NOT_LAND, Cause.FEEDBACK, Cause.RETURNED})
 _UNSOUND = RESULT_PROBLEMS | {
     Cause.REJECTED,
@@ -162,6 +163,8 @@ class TaskStatus(NamedTuple):
 
     @property
     def reason(self) -> str:
+        if self.cause is Cause.CONFLICT and self.detail:
+            return f"it conflicts with {self.detail}"
         return f"it {self.cause.value}: {self.detail}" if self.detail else f"it {self.cause.value}"
 
     @property
@@ -173,6 +176,11 @@ class TaskStatus(NamedTuple):
     def is_under_way(self) -> bool:
         """Whether it is the agent's move or ours, so that a result is still to come without the user."""
         return self.phase in {Phase.PLANNED, Phase.WORKING, Phase.CHECKING}
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether its phase is "working" although its agent has no turn now."""
+        return self.phase is Phase.WORKING and self.cause in _WAITS
 
     @property
     def is_finished(self) -> bool:

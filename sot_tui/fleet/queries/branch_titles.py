@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet import labels
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.roster import get_roster
@@ -39,26 +40,57 @@ def get_title(agent: AgentView) -> str:
     return labels.build_agent_label_from_unique_name(agent, "", "").title
 
 
+class TaskBranch(NamedTuple):
+    """Where an agent's work is. `repository` is the shared git folder."""
+
+    repository: str
+    name: str
+    base: str
+
+
+def get_branch(fleet: Fleet, agent: AgentView) -> TaskBranch | None:
+    git = fleet.git.get(agent.work_folder) if agent.is_local else None
+    if agent.check and agent.check.branch:
+        # A check keeps its base while the next turn runs, and the git status knows better.
+        return TaskBranch(agent.check.repository, agent.check.branch, git.base if git else agent.check.base)
+    return TaskBranch(git.common, git.branch, git.base) if git else None
+
+
 def find_agent_on_branch(fleet: Fleet, neighbour: AgentView, branch: str) -> AgentView | None:
     """Return the agent that works on a branch of the repository in which `neighbour` works."""
-    place = _get_repository_and_branch(fleet, neighbour)
-    if place is None:
-        return None
-    wanted = (place[0], branch)
-    return next((agent for agent in get_roster(fleet) if _get_repository_and_branch(fleet, agent) == wanted), None)
+    own = get_branch(fleet, neighbour)
+    for agent in get_roster(fleet) if own else ():
+        other = get_branch(fleet, agent)
+        if own and other and (other.repository, other.name) == (own.repository, branch):
+            return agent
+    return None
 
 
-def _get_repository_and_branch(fleet: Fleet, agent: AgentView) -> tuple[str, str] | None:
-    if agent.check and agent.check.branch:
-        return agent.check.repository, agent.check.branch
-    git = fleet.git.get(agent.work_folder) if agent.is_local else None
-    return (git.common, git.branch) if git else None
+def list_tasks_below(fleet: Fleet, agent: AgentView) -> list[AgentView]:
+    """List the tasks on whose work an agent builds, the nearest first."""
+    chain = [agent]
+    for task in chain:  # it grows by each base that is found
+        branch = get_branch(fleet, task)
+        is_follower = branch is not None and branch.base.startswith(WORKTREE_BRANCH_PREFIX)
+        below = find_agent_on_branch(fleet, task, branch.base) if branch and is_follower else None
+        if below and below not in chain:
+            chain.append(below)
+    return chain[1:]
 
 
 def name_branch(fleet: Fleet, neighbour: AgentView, branch: str) -> str:
     """Return the quoted title of the task on a branch, or else the branch's name."""
     owner = find_agent_on_branch(fleet, neighbour, branch)
     return replace_branches(branch, {branch: get_title(owner)}) if owner else branch
+
+
+def name_tasks_in(fleet: Fleet, neighbour: AgentView, text: str) -> str:
+    """Return a text with titles in place of the branches of all tasks in the repository of `neighbour`."""
+
+    def name_task(match: re.Match[str]) -> str:
+        return name_branch(fleet, neighbour, match[0]) if match[0].startswith(WORKTREE_BRANCH_PREFIX) else match[0]
+
+    return _BRANCH.sub(name_task, text)
 
 
 def collect_task_titles_by_folder(fleet: Fleet) -> dict[str, str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
+from sot_tui.fleet.queries.branch_titles import list_tasks_below
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
@@ -17,9 +18,11 @@ if TYPE_CHECKING:
 def list_tasks_of_update(fleet: Fleet, chosen: Sequence[AgentView], now: float) -> list[AgentView]:
     """Return `chosen` with the other tasks of their pull requests, which an update must build again.
 
-    Those that were sent keep their order, and new ones follow. A task that has been rejected since is left out.
+    A follower goes into the request that has the work below it. Those that were sent keep their order, and new ones
+    follow. A task that has been rejected since is left out.
     """
-    branches = {agent.pull_request.part.branch for agent in chosen if agent.pull_request.part}
+    related = (task for agent in chosen for task in (agent, *list_tasks_below(fleet, agent)))
+    branches = {agent.pull_request.part.branch for agent in related if agent.pull_request.part}
 
     def leaves(agent: AgentView) -> bool:
         return agent.pull_request.part is not None and decide_agent_phase(fleet, agent, now).phase is Phase.REJECTED

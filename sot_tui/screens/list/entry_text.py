@@ -170,6 +170,8 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
     )
     if not (merge or is_explained):
         tail += status_text.format_conflict_warning(fleet, line)
+    if line.has_unread_resolution:
+        tail.append(StyledTextSpan(" resolved", "strong"))
     if not _has_word(line):
         badge = StyledTextSpan(*merge) if merge else format_check_badge(line, now)
         if badge:

@@ -202,7 +202,7 @@ class MergeForm(Vertical):
         self._set_method(dict(pairwise(self._proposal.available_methods)).get(self._proposal.method, MERGE))
 
     def _set_method(self, method: str) -> None:
-        self._proposal.method = method
+        self._proposal.choose_method(method)
         if self._proposal.needs_request_plans == self._proposal.is_planned_for_request:
             self._changed()
         else:

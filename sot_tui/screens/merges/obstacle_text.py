@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
-from sot_tui.fleet.queries.branch_titles import name_branch
+from sot_tui.fleet.queries.branch_titles import name_branch, name_tasks_in
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.actions import KeyContext, key_label_for
 
@@ -37,7 +37,7 @@ def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
         return f"It builds on {name_branch(fleet, line.agent, task.detail)}, which you rejected"
     if task.cause is Cause.NO_FOLDER:
         return "Its folder is gone, and git has kept the work of its last turn"
-    return f"I{task.reason[1:]}" if task.is_blocked else ""
+    return name_tasks_in(fleet, line.agent, f"I{task.reason[1:]}") if task.is_blocked else ""
 
 
 def describe_way_on(line: AgentListEntry) -> str:

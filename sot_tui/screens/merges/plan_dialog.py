@@ -16,6 +16,7 @@ from sot_tui.engine.client import (
     PlanMergeUndo,
     PreviewMerges,
 )
+from sot_tui.fleet.queries.branch_titles import get_branch, get_title, list_tasks_below
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs import project
@@ -112,7 +113,7 @@ class MergeDialog(LandingDialog):
             return
         for_request = self._proposal.needs_request_plans
         unchanged = () if for_request else self._list_unchanged_tasks()
-        agents = self._list_tasks_of_request() if for_request else (*self._agents, *unchanged)
+        agents = self._list_tasks_of_request() if for_request else (*self._list_sent_below(), *self._agents, *unchanged)
         result = await self.machine_state.client.run_command(
             PreviewMerges(agents, self._into, self._proposal.deletes_ignored, self._proposal.files, for_request)
         )
@@ -125,7 +126,8 @@ class MergeDialog(LandingDialog):
         is_first_plan = not self._proposal.method
         self._adopt_plans(result.previews, agents, unchanged, for_request=for_request)
         if is_first_plan and self._proposal.method:
-            self._proposal.method = self._preferred_method or self._proposal.method
+            if self._preferred_method:
+                self._proposal.choose_method(self._preferred_method)
             if self._can_skip_to_pull_request():
                 self._switch_to_pull_request()
                 return
@@ -188,6 +190,10 @@ class MergeDialog(LandingDialog):
         entries = self._find_entries(preview.agent for preview in previews)
         proposal.titled = {entry.agent.id for entry in entries if entry.label.title}
         proposal.names = {entry.agent.id: entry.title for entry in entries}
+        fleet = self.machine_state.fleet
+        below = (task for entry in entries for task in list_tasks_below(fleet, entry.agent))
+        branches = ((get_branch(fleet, task), get_title(task)) for task in below)
+        proposal.other_titles = {branch.name: title for branch, title in branches if branch}
 
     def _can_be_replaced(self) -> bool:
         # Marked agents on other machines get their dialogs after this one, and would be silently skipped.
@@ -216,6 +222,13 @@ class MergeDialog(LandingDialog):
             if is_unchanged and is_in_same_project and self._can_add(entry.agent.id):
                 unchanged.append(entry.agent.id)
         return tuple(unchanged)
+
+    def _list_sent_below(self) -> tuple[str, ...]:
+        """Return the ids of the tasks in a combined request that the selected ones build on. They join that request."""
+        selected = [entry.agent for entry in self._list_selected_entries()]
+        below = (task for agent in selected for task in list_tasks_below(self.machine_state.fleet, agent))
+        sent = (task.id for task in below if task.pull_request.part and task not in selected)
+        return () if self._into else tuple(dict.fromkeys(sent))
 
     def _list_tasks_of_request(self) -> tuple[str, ...]:
         """Return the ids of the selected tasks, and of the others in a combined pull request with them."""

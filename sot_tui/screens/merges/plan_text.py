@@ -123,7 +123,7 @@ def _render_task_heading(proposal: MergeProposal, merge: PlannedMerge, width: in
 def _render_outcome_of(proposal: MergeProposal, merge: PlannedMerge, width: int) -> Content:
     if proposal.shows_details:
         return Content("")
-    text = _describe_outcome(merge, is_titled=merge.preview.agent in proposal.titled)
+    text = proposal.name_tasks_in(_describe_outcome(merge, is_titled=merge.preview.agent in proposal.titled))
     return _render_paragraph(text, width, _MAX_OUTCOME_LINES) if text else Content("")
 
 
@@ -177,6 +177,9 @@ def _render_summary(proposal: MergeProposal, width: int) -> list[Content]:
     ]
     landing = [merge for merge in merges if not forecasts[merge.preview.agent].stays]
     notes = _list_notes(proposal, landing)
+    if any(other in forecasts for forecast in forecasts.values() for other in forecast.conflicts_with):
+        key = key_label_for("target", KeyContext.CHANGES)
+        notes.insert(0, f"To land both, cancel, and press {key} on that task's page in the review")
     return lines + [_render_paragraph(note, width, _MAX_NOTE_LINES).stylize_before("$second") for note in notes]
 
 
@@ -197,7 +200,10 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
     projects = dict.fromkeys(merge.shown.repository for merge in landing)
     if len(projects) > 1:  # a filter of the list may hide some of them
-        notes.append(f"They are in {len(projects)} projects: {', '.join(map(os.path.basename, projects))}")
+        methods = proposal.methods_by_project
+        is_mixed = len({methods[project] for project in projects}) > 1
+        listed = (os.path.basename(project) + (f" ({methods[project]})" if is_mixed else "") for project in projects)
+        notes.append(f"They are in {len(projects)} projects: {', '.join(listed)}")
     with_leftovers = [merge for merge in landing if proposal.can_commit(merge.preview)]
     if with_leftovers and not proposal.commits_leftovers:
         tasks = pluralize(len(with_leftovers), "task")

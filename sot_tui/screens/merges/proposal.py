@@ -13,6 +13,8 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan
 
 ONE_EACH = "each"
@@ -47,6 +49,8 @@ class MergeProposal:
     previews: tuple[MergePreview, ...] = ()
     method: str = ""
     """Empty until the first plans have arrived and the defaults are chosen."""
+    keeps_own_methods: bool = False
+    """The user has chosen no method, so that each project's tasks land by that project's."""
     clean: bool = True
     commits_leftovers: bool = False
     message: str = ""
@@ -61,6 +65,8 @@ class MergeProposal:
     """What the list calls each agent."""
     titled: set[str] = field(default_factory=set)
     """The agents whose entry in `names` is the title of a task."""
+    other_titles: dict[str, str] = field(default_factory=dict)
+    """The titles of the tasks that these build on, by branch."""
     is_planned_for_request: bool = False
     """Whether `previews` are the plans of a combined pull request."""
     carried: set[str] = field(default_factory=set)
@@ -78,14 +84,14 @@ class MergeProposal:
         """Return whether a task's title replaces its branch in texts. A target such as `main` keeps its own name."""
         return preview.agent in self.titled and plan.branch != plan.target
 
-    def _name_tasks_in(self, text: str) -> str:
+    def name_tasks_in(self, text: str) -> str:
         """Return a text from the engine with the tasks' titles in place of their branches."""
         titles = {
             preview.shown.branch: self.get_name(preview)
             for preview in self.previews
             if preview.shown and self._is_called_by_title(preview, preview.shown)
         }
-        return replace_branches(text, titles)
+        return replace_branches(text, self.other_titles | titles)
 
     def format_heading(self, merge: PlannedMerge) -> str:
         """Return a plan's heading, with the task's title in place of its branch."""
@@ -94,7 +100,8 @@ class MergeProposal:
             return heading
         title = quote_title(self.get_name(merge.preview))
         # The spaces make the branch match only as a whole word, even at either end of the heading.
-        return f" {heading} ".replace(f" {merge.shown.branch} ", f" {title} ", 1).strip()
+        heading = f" {heading} ".replace(f" {merge.shown.branch} ", f" {title} ", 1).strip()
+        return replace_branches(heading, self.other_titles)
 
     def set_merge_previews(self, previews: tuple[MergePreview, ...]) -> None:
         """Replace the merge plans, keeping the options that the user has chosen. The first call sets their defaults."""
@@ -105,20 +112,50 @@ class MergeProposal:
         for preview in self.previews:
             if not self.commit_messages.get(preview.agent):
                 self.commit_messages[preview.agent] = preview.commit_message
+        is_first_plan = not self.method
+        if is_first_plan:
+            self.keeps_own_methods = True
+        if self.keeps_own_methods:
+            self._leave_out_projects_with_requests()
         mergeable = [preview for preview in self.previews if preview.shown]
-        if mergeable and not self.method:
-            self.method = self._choose_default_method(mergeable)
+        if mergeable and is_first_plan:
+            self.method = _choose_default_method(mergeable, self.available_methods)
             # Uncommitted files may be the user's own, or scratch files, so they are left out unless there is a reason.
             self.commits_leftovers = not self.has_commits or any(map(_needs_leftovers, self.planned_merges))
 
-    def _choose_default_method(self, previews: list[MergePreview]) -> str:
-        methods = [preview.default_method for preview in previews if preview.default_method in VERBS]
-        if PULL_REQUEST not in methods:
-            # A task with nothing to merge always says "merge", whatever its project's method is, so any other wins.
-            return next((method for method in methods if method != MERGE), MERGE)
-        # An older engine cannot combine several tasks in one pull request.
-        offers_only_one_each = ONE_EACH in self.available_methods and PULL_REQUEST not in self.available_methods
-        return ONE_EACH if offers_only_one_each else PULL_REQUEST
+    def choose_method(self, method: str) -> None:
+        """Use one method for all the tasks, whatever their projects."""
+        self.method = method
+        self.keeps_own_methods = False
+
+    def _group_by_project(self) -> dict[str, list[MergePreview]]:
+        projects: dict[str, list[MergePreview]] = {}
+        for preview in self.previews:
+            if preview.shown:
+                projects.setdefault(preview.shown.repository, []).append(preview)
+        return projects
+
+    def _leave_out_projects_with_requests(self) -> None:
+        """One dialog cannot both merge and push. If it would have to, it merges, and the pull requests come next."""
+        projects = self._group_by_project().values()
+        sent = [previews for previews in projects if any(item.default_method == PULL_REQUEST for item in previews)]
+        if len(sent) == len(projects):
+            return
+        agents = {preview.agent for previews in sent for preview in previews}
+        error = f"Its project lands by pull request, so press {key_label_for('merge')} again afterwards"
+        self.previews = tuple(
+            replace(preview, shown=None, error=error) if preview.agent in agents else preview
+            for preview in self.previews
+        )
+
+    @property
+    def methods_by_project(self) -> dict[str, str]:
+        """The method of each project's tasks, by its main checkout."""
+        is_local = self.method in {MERGE, SQUASH, REBASE}
+        projects = self._group_by_project()
+        if not (self.keeps_own_methods and is_local and len(projects) > 1):
+            return dict.fromkeys(projects, self.method)
+        return {project: _choose_default_method(previews, ()) for project, previews in projects.items()}
 
     def differs_apart_from_own_commit(self, previews: tuple[MergePreview, ...]) -> bool:
         """Return whether newer plans differ from these, other than by the commit that "commit first" asked for.
@@ -144,12 +181,13 @@ class MergeProposal:
         """The variant of each agent's merge that matches the chosen options."""
         # The engine describes no variant for a pull request, so the squash stands in for it.
         is_request = self.is_planned_for_request or self.method in {PULL_REQUEST, ONE_EACH}
-        method = SQUASH if is_request else self.method
+        methods = self.methods_by_project
         merges = []
         for preview in self.previews:
             if not preview.shown:
                 continue
             commits_leftovers = self.commits_leftovers and self.can_commit(preview)
+            method = SQUASH if is_request else methods[preview.shown.repository]
             chosen_options = (method, self.clean, commits_leftovers)
             merges += [
                 PlannedMerge(preview, preview.shown, variant)
@@ -234,7 +272,7 @@ class MergeProposal:
             count = sum(preview.agent not in self.unchanged for preview in self.previews)
             return f"Open a pull request for each of {count} tasks?"
         if not self.is_for_single_agent:
-            return f"{format_landing_title(self.method, self.forecasts.values(), self.target_branches_text)}?"
+            return f"{format_landing_title(self._named_method, self.forecasts.values(), self.target_branches_text)}?"
         merge = merges[0]
         if self.method != PULL_REQUEST:
             return self.format_heading(merge)
@@ -243,6 +281,11 @@ class MergeProposal:
         else:
             subject = f"from {merge.shown.branch}"
         return f"Pull request {subject} into {self.target_branches_text}"
+
+    @property
+    def _named_method(self) -> str:
+        """The method that the title and the button name. "Merge" also stands for a mix."""
+        return MERGE if len(set(self.methods_by_project.values())) > 1 else self.method
 
     @property
     def is_summary(self) -> bool:
@@ -254,11 +297,11 @@ class MergeProposal:
         """What becomes of each of several tasks, with the options that are chosen now."""
         # A task that cannot be merged has no planned merge, and keeps its error as its forecast.
         forecasts = {
-            preview.agent: LandingForecast(problem=self._name_tasks_in(preview.error)) for preview in self.previews
+            preview.agent: LandingForecast(problem=self.name_tasks_in(preview.error)) for preview in self.previews
         }
         for merge in self.planned_merges:
             forecast = self._get_forecast(merge)
-            forecasts[merge.preview.agent] = forecast._replace(problem=self._name_tasks_in(forecast.problem))
+            forecasts[merge.preview.agent] = forecast._replace(problem=self.name_tasks_in(forecast.problem))
         return forecasts
 
     def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
@@ -287,14 +330,14 @@ class MergeProposal:
             return f"This project lands by pull request, but has no remote to push to. {key} chooses another method"
         blocker = next((preview.request_blocker for preview in self.previews if preview.request_blocker), "")
         if blocker:
-            return self._name_tasks_in(blocker)
+            return self.name_tasks_in(blocker)
         unseen = next(filter(None, map(self.explain_unseen_work, self.previews)), None)
         if unseen:
-            return self._name_tasks_in(unseen)
+            return self.name_tasks_in(unseen)
         if self.is_for_single_agent:
             blocker = "".join(merge.description.blocker for merge in self.planned_merges)
             if blocker:
-                return self._name_tasks_in(blocker)
+                return self.name_tasks_in(blocker)
         if self.commits_leftovers:
             for preview in self.previews_with_uncommitted_work:
                 if not self.commit_messages[preview.agent].strip():
@@ -320,7 +363,7 @@ class MergeProposal:
             return GO_ON  # to the first task's own plan
         if self.needs_request_plans:
             return "Push"
-        return VERBS.get(self.method, "")
+        return VERBS.get(self._named_method, "")
 
     def explain_why_option_unavailable(self, name: str) -> str:
         """Return why the dialog's action `name` has nothing to change in these plans, or ""."""
@@ -362,7 +405,7 @@ class MergeProposal:
         if merge.description.commits_leftovers:
             commit_message = self.commit_messages[merge.preview.agent].strip()
         return UserMergeOptions(
-            method=self.method,
+            method=self.methods_by_project[merge.shown.repository],
             clean=self.clean,
             commit_message=commit_message,
             message=message,
@@ -374,6 +417,15 @@ class MergeProposal:
             return "To include them, tick them"
         action = "merge again" if self.commits_leftovers else f"press {key_label_for('commit', KeyContext.MERGE)}"
         return f"To include uncommitted files, {action}"
+
+
+def _choose_default_method(previews: list[MergePreview], available: Collection[str]) -> str:
+    methods = [preview.default_method for preview in previews if preview.default_method in VERBS]
+    if PULL_REQUEST not in methods:
+        # A task with nothing to merge always says "merge", whatever its project's method is, so any other wins.
+        return next((method for method in methods if method != MERGE), MERGE)
+    # An older engine cannot combine several tasks in one pull request.
+    return ONE_EACH if ONE_EACH in available and PULL_REQUEST not in available else PULL_REQUEST
 
 
 def _needs_leftovers(merge: PlannedMerge) -> bool:

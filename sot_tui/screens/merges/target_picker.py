@@ -1,13 +1,14 @@
-"""A dialog for choosing the branch to merge into."""
+"""The dialogs for choosing what work goes on top of: the branch to merge into, or the tasks to go on from."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from textual import on
 from textual.containers import Vertical
 from textual.widgets import Input
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import Dialog
@@ -20,51 +21,79 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
+    from sot_tui.fleet.queries.predecessors import Candidate
+    from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import MachineState
 
+T = TypeVar("T")
 
-class TargetBranchPicker(Dialog[str]):
-    """A dialog for choosing the branch to merge into.
+_BAR_CELLS = 2
+_CHAIN_NOTE = "It gets their files, its agent is told, and they land together. Several are put on top of one another."
 
-    It returns the selected branch, the typed name if no branch matches it, or "" if cancelled.
-    """
+
+class _FilteredPicker(Dialog[T]):
+    """A question above a list, which typing filters."""
 
     KEY_CONTEXT = KeyContext.PICK_TARGET
     AUTO_FOCUS = "#branch-filter"
+    HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, machine_state: MachineState, branches: Sequence[str]) -> None:
+    def __init__(self, machine_state: MachineState, question: str, note: str | None = None) -> None:
         super().__init__(machine_state)
-        self._branches = branches
+        self._question = question
+        self._note = note
         self._filter = TextField(placeholder="type to filter", id="branch-filter", compact=True)
-        self._list = LineList(self._paint_branch, id="branches")
+        self._list = LineList(self._paint_line, id="branches")
 
     def compose(self) -> ComposeResult:
         with Vertical(classes="frame"):
-            yield show.SanitizedTextWidget(show.make_sanitized_content("Merge into which branch?", "b"))
+            yield show.SanitizedTextWidget(show.make_sanitized_content(self._question, "b"))
             yield self._filter
             yield self._list
+            if self._note:
+                yield show.SanitizedTextWidget(show.make_sanitized_content(self._note, "$second"))
             yield KeyHintLine(KeyContext.PICK_TARGET)
 
+    def _list_matches(self, text: str) -> list[str]:
+        raise NotImplementedError
+
+    def _paint_choice(self, key: str, width: int) -> tuple[StyledTextSpan, ...]:
+        raise NotImplementedError
+
+    def _paint_line(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
+        return StyledTextSpan("▌ " if selected else "  ", "bar"), *self._paint_choice(key, width - _BAR_CELLS)
+
     @on(Input.Changed)
-    def _show_matching_branches(self) -> None:
-        text = self._filter.value.strip()
-        matches = [branch for branch in self._branches if text.lower() in branch.lower()]
-        self._list.set_line_keys(sorted(matches, key=lambda branch: branch != text))
+    def _show_matches(self) -> None:
+        self._list.set_line_keys(self._list_matches(self._filter.value.strip()))
         self._list.action_first()
 
     def on_mount(self) -> None:
-        self._show_matching_branches()
-
-    def _paint_branch(self, branch: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
-        return StyledTextSpan("▌ " if selected else "  ", "bar"), StyledTextSpan(
-            show.fit_to_width(show.sanitize(branch), width - 2)
-        )
+        self._show_matches()
 
     def action_up(self) -> None:
         self._list.move_by_lines(-1)
 
     def action_down(self) -> None:
         self._list.move_by_lines(1)
+
+
+class TargetBranchPicker(_FilteredPicker[str]):
+    """Returns the selected branch, the typed name if no branch matches it, or "" if cancelled."""
+
+    def __init__(self, machine_state: MachineState, branches: Sequence[str]) -> None:
+        super().__init__(machine_state, "Merge into which branch?")
+        self._branches = branches
+
+    def _list_matches(self, text: str) -> list[str]:
+        matches = [branch for branch in self._branches if text.lower() in branch.lower()]
+        return sorted(matches, key=lambda branch: branch != text)
+
+    def _paint_choice(self, key: str, width: int) -> tuple[StyledTextSpan, ...]:
+        return (StyledTextSpan(show.fit_to_width(show.sanitize(key), width)),)
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        return "A merge has one target" if name == "mark" else super().explain_why_action_unavailable(name)
 
     @on(Input.Submitted)
     @on(LineList.Opened)
@@ -73,3 +102,44 @@ class TargetBranchPicker(Dialog[str]):
 
     def action_back(self) -> None:
         self.dismiss("")
+
+
+class PredecessorPicker(_FilteredPicker[tuple[str, ...]]):
+    """Returns the ids of the ticked tasks, or else that of the selected one. The proposed tasks start ticked."""
+
+    def __init__(self, machine_state: MachineState, title: str, candidates: Sequence[Candidate]) -> None:
+        super().__init__(machine_state, f"From which tasks does {title} go on?", _CHAIN_NOTE)
+        self._candidates = {candidate.agent.id: candidate for candidate in candidates}
+        self._ticked = {candidate.agent.id for candidate in candidates if candidate.reason}
+
+    def _list_matches(self, text: str) -> list[str]:
+        return [key for key, candidate in self._candidates.items() if text.lower() in candidate.title.lower()]
+
+    def _paint_choice(self, key: str, width: int) -> tuple[StyledTextSpan, ...]:
+        candidate = self._candidates[key]
+        reason = show.fit_to_width(show.sanitize(f"  {candidate.reason or ''}"), width // 2).rstrip()
+        title = show.sanitize(f"[{'x' if key in self._ticked else ' '}] {candidate.title}")
+        return StyledTextSpan(show.fit_to_width(title, width - show.cell_width(reason))), StyledTextSpan(
+            reason, "second"
+        )
+
+    def get_key_hint_label(self, action: UserAction) -> str:
+        if action.name != "accept":
+            return action.label
+        return f"go on from {pluralize(len(self._ticked), 'ticked task') if self._ticked else 'this one'}"
+
+    @on(LineList.Clicked)
+    def action_mark(self) -> None:
+        if self._list.selected_key:
+            self._ticked ^= {self._list.selected_key}
+            self._list.repaint()
+            self._filter.select_all()  # so that the next name can be typed at once
+            self.update_key_hint_line()
+
+    @on(Input.Submitted)
+    def action_accept(self) -> None:
+        chosen = self._ticked or {self._list.selected_key or ""}
+        self.dismiss(tuple(key for key in self._candidates if key in chosen))
+
+    def action_back(self) -> None:
+        self.dismiss(())

@@ -1,11 +1,11 @@
-"""Takes the step that leads on from a task that cannot land. The list, the review and the merge dialog share it."""
+"""Takes the step that leads on from a task that cannot land, or that needs the work of others."""
 
 from __future__ import annotations
 
 import os
 from typing import TYPE_CHECKING
 
-from sot_tui.engine.client import CommandOutcome, SendBackTasks, UnblockTask
+from sot_tui.engine.client import CommandOutcome, FollowTasks, SendBackTasks, UnblockTask
 from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.screens.merges import follow_up
 
@@ -26,7 +26,21 @@ async def unblock(machine: MachineState, line: AgentListEntry) -> tuple[Step, Co
     reason = "It does not apply without the rejected work. " if is_move else ""
     machine.show_success(f"{reason}Sending it back …")  # an agent that rests takes some seconds to resume
     outcome = await _send_back(machine, result.send_back)
-    return Step.SEND_BACK, CommandOutcome(outcome.succeeded, reason + outcome.message)
+    return Step.SEND_BACK, _prefer_message(result.message, CommandOutcome(outcome.succeeded, reason + outcome.message))
+
+
+async def go_on_from(machine: MachineState, line: AgentListEntry, others: tuple[str, ...]) -> CommandOutcome:
+    """Make a task follow others, and tell the agent whose move it is then."""
+    machine.show_success("Moving it onto that work …")
+    result = await machine.client.run_command(FollowTasks(line.agent.id, others))
+    if result.send_back is None:
+        return CommandOutcome.failure(result.error)
+    return _prefer_message(result.message, await _send_back(machine, result.send_back))
+
+
+def _prefer_message(message: str, sent: CommandOutcome) -> CommandOutcome:
+    """Say what the prompt was for in place of "Sent 1 back", unless it could not be sent."""
+    return CommandOutcome(succeeded=True, message=message) if sent.succeeded and message else sent
 
 
 async def _send_back(machine: MachineState, task: TaskToSendBack) -> CommandOutcome:

@@ -116,6 +116,8 @@ class ReviewAvailability:
                 return False
             case "feedback" if not task.decisions.has_feedback():
                 return False
+            case "target" if not task.decisions.may_need_other_work():
+                return False
             case "fold" if self._diff.selected_code_rows() or self._diff.screen_row_at_cursor is None:
                 return False
             case "undo" if not task.is_closed:

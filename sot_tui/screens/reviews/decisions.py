@@ -9,6 +9,8 @@ from sot_tui.engine.client import CommandOutcome, ReadCheckOutput
 from sot_tui.fleet.checks.wording import needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.merges import find_unresolved_merge
+from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.queries import predecessors
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import sending
@@ -20,6 +22,7 @@ from sot_tui.screens.checks.sending import send_failure
 from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen
 from sot_tui.screens.list import accepted, answering
 from sot_tui.screens.merges import follow_up, obstacle_text, unblocking
+from sot_tui.screens.merges.target_picker import PredecessorPicker
 from sot_tui.screens.planned import task_actions
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
 from sot_tui.screens.prompts.recipients import can_write_to, get_prompt_draft
@@ -33,12 +36,13 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.results.page import TaskPage
 
 _ON_PLANNED = {"accept_task": "run_again", "reply": "open", "end": "end"}
 """The list's action that each decision stands for, on a task that could not start."""
 _PLANNED_LABELS = {"accept_task": "start now", "reply": "edit", "end": "remove"}
 _FEEDBACK_STEPS = frozenset({Step.SEND_BACK, Step.MOVE, Step.RESTORE})
-_DECISIONS = frozenset({"accept_task", "reply", "feedback", "end"})
+_DECISIONS = frozenset({"accept_task", "reply", "feedback", "target", "end"})
 
 
 class TaskDecisions(ActionGroup):
@@ -55,8 +59,10 @@ class TaskDecisions(ActionGroup):
         review_pass: ReviewPass,
         get_read_work: Callable[[], GitStatus | None],
         go_to: Callable[[AgentListEntry | None], None],
+        page: TaskPage,
     ) -> None:
         super().__init__(screen)
+        self._page = page
         self._key = key
         self._pass = review_pass
         self._get_read_work = get_read_work
@@ -249,6 +255,26 @@ class TaskDecisions(ActionGroup):
         else:
             self._go_to(current)  # it is read again, so that an acceptance is about the files as they are now
 
+    @in_worker(OPENING)
+    async def action_target(self) -> None:
+        """Ask which tasks this one goes on from, and make it their follower."""
+        state = self.machine_state
+        line = self._line
+        if line is None:
+            return
+        candidates = predecessors.list_candidates(state.fleet, line.agent, self._page.last_answer, state.now())
+        if not candidates:
+            state.show_error("This project has no other finished task that it could go on from")
+            return
+        picker = PredecessorPicker(state, quote_title(line.title), candidates)
+        chosen = await self._screen.push_screen_and_await_result(picker)
+        if not chosen:
+            return
+        outcome = await unblocking.go_on_from(state, line, chosen)
+        if outcome.succeeded:
+            self.go_on(line, Verdict.SENT_BACK)
+        state.show_command_result(outcome)
+
     def _has_failure_to_send(self, line: AgentListEntry) -> bool:
         """Return whether the task waits because of a failed check. Its page then shows the output."""
         has_failed = line.task_status is not None and line.task_status.cause is Cause.CHECK_FAILED
@@ -281,6 +307,8 @@ class TaskDecisions(ActionGroup):
             return self._explain_why_it_cannot_be_accepted(line)
         if name == "end":
             return self._explain_why_it_cannot_be_rejected(line)
+        if name == "target" and not (line.task_status and line.has_page):
+            return f"{line.caption} has not finished"
         if name == "reply" and not (can_write_to(line) or self._has_open_dialog(line)):
             return f"{line.caption} cannot get messages until it runs sot-tui join"
         return ""
@@ -318,10 +346,23 @@ class TaskDecisions(ActionGroup):
         line = self._line
         if line is None or line.task_status is None:
             return ()
-        usual = ("accept_task", "next_waiting", "send", "untested", "comment", "reply", "end")
+        usual: tuple[str, ...] = ("accept_task", "next_waiting", "send", "untested", "comment", "reply", "end")
+        if self.has_proposed_predecessor():
+            usual = ("accept_task", "target", *usual[1:])
         if line.task_status.step in {Step.ANSWER, Step.CONTINUE}:
             return ("reply", *usual)
         return ("feedback", *usual) if line.task_status.step in _FEEDBACK_STEPS else usual
+
+    def has_proposed_predecessor(self) -> bool:
+        state = self.machine_state
+        line = self._line
+        return bool(line and predecessors.list_proposed(state.fleet, line.agent, self._page.last_answer, state.now()))
+
+    def may_need_other_work(self) -> bool:
+        """Return whether going on from another task is likely enough to get a key hint."""
+        line = self._line
+        needs_user = line is not None and line.task_status is not None and line.task_status.phase is Phase.NEEDS_YOU
+        return needs_user or self.has_proposed_predecessor()
 
     def has_feedback(self) -> bool:
         line = self._line

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base.git.status import GitStatus, sum_changed_files_and_lines
+from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.list.accepted import is_accepted
@@ -40,7 +41,11 @@ def _get_base_branch_name(status: GitStatus) -> str:
 def format_diff_range_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tuple[Content, str]]:
     """Return the label and the click action of each of the three diff tabs."""
     base = _get_base_branch_name(status)
-    names = ["Since I last looked", f"All since {base}" if base else "All", "Not committed"]
+    names = [
+        "Since I last looked",
+        f"All since {base}" if base and not base.startswith(WORKTREE_BRANCH_PREFIX) else "All",
+        "Not committed",
+    ]
     if len("   ".join(names)) > cells:
         names[1] = "All"
     return [

@@ -69,7 +69,7 @@ class OpenTask:
         self.navigation = DiffNavigation(
             screen, surface.diff, surface.files, surface.search, self.folding, self.findings, self.loader
         )
-        self.decisions = TaskDecisions(screen, self.key, review_pass, self._get_read_work, surface.go_to)
+        self.decisions = TaskDecisions(screen, self.key, review_pass, self._get_read_work, surface.go_to, reading.page)
         self.diffs = DiffReloader(screen, reading, self.loader, self.commenting, self.folding)
 
     @property

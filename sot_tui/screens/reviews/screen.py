@@ -16,6 +16,7 @@ from textual.worker import get_current_worker
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import PromptTarget
+from sot_tui.fleet.queries.branch_titles import name_tasks_in
 from sot_tui.fleet.status.reviews import DONE
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -375,6 +376,8 @@ class ChangesScreen(BaseScreen[None]):
         has_no_changes = bool(shown.version.tree) and not shown.diff.files and not is_partial
         if has_check and has_no_changes:
             notes = []  # the page already says that nothing was changed
+        if entry:
+            notes = [name_tasks_in(self.machine_state.fleet, entry.agent, note) for note in notes]
         session = entry.agent.session if entry else None
         findings = task.findings.describe(task.agent_review, shown.status, session)
         return [*notes, findings] if findings else notes

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.fleet.queries.branch_titles import name_tasks_in
 from sot_tui.fleet.status.display import describe_pull_request_updates
 from sot_tui.fleet.values import Fleet, State
 from sot_tui.pulls import status_text as pull_request_text
@@ -74,6 +75,11 @@ def get_conflicts_unless_agent_is_busy(status: GitStatus | None, line: AgentList
     return status.conflicts if status and line.state not in {State.WORKING, State.BLOCKED} else ()
 
 
+def _describe_conflicts(fleet: Fleet, line: AgentListEntry) -> list[str]:
+    conflicts = get_conflicts_unless_agent_is_busy(find_git_status(fleet, line), line)
+    return [name_tasks_in(fleet, line.agent, summary.describe_conflict(conflict)) for conflict in conflicts]
+
+
 def format_conflict_warning(fleet: Fleet, line: AgentListEntry) -> list[StyledTextSpan]:
     """Return the word in an agent's list entry that warns of a merge conflict. The pane says with what.
 
@@ -113,7 +119,7 @@ def describe_pull_request(line: AgentListEntry, now: float, *, detailed: bool = 
 def format_git_summary_for_pane(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
     """Return the phrases of the git summary that is shown above an agent's terminal, with any conflicts first."""
     status = find_git_status(fleet, line)
-    conflicts = map(summary.describe_conflict, get_conflicts_unless_agent_is_busy(status, line))
+    conflicts = _describe_conflicts(fleet, line)
     pull_request = line.agent.pull_request.error or describe_pull_request(line, now)
     return [*conflicts, *summary.build_git_summary_parts(status, now, pull_request)] if status else []
 
@@ -123,7 +129,7 @@ def format_git_details(fleet: Fleet, line: AgentListEntry, now: float) -> list[t
     status = find_git_status(fleet, line)
     if status is None:
         return []
-    conflicts = [summary.describe_conflict(conflict) for conflict in get_conflicts_unless_agent_is_busy(status, line)]
+    conflicts = _describe_conflicts(fleet, line)
     if status.conflicts_error:
         conflicts.append(f"conflicts not known: {status.conflicts_error}")
     checks = ("checks", describe_pull_request(line, now, detailed=True))

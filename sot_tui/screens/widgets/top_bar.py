@@ -87,11 +87,6 @@ def _list_lines_of_only_project(agents: overview.AgentListSnapshot) -> list[over
     return lines
 
 
-@cache_last_result
-def _count_working(agents: overview.AgentListSnapshot) -> int:
-    return sum(entry.sort_key.section is AgentListSection.WORKING for entry in agents.entries.values())
-
-
 def _name_project_and_branch(dashboard: DashboardState) -> str:
     """Return a text such as "shop · main". It is empty for several projects."""
     lines = _list_lines_of_only_project(dashboard.all_agents)
@@ -149,9 +144,9 @@ class TopBar(show.ClickableButtonLine):
         if project and show.cell_width(project) + _PART_MARGIN <= free_width * 2 // 3:
             parts.insert(0, (project, "$second", ""))
             free_width -= show.cell_width(project) + _PART_MARGIN
-        working = _count_working(machine_state.dashboard.all_agents)
-        working_text = f"{working} working"
-        if working and len(working_text) + _PART_MARGIN <= free_width // 2:
+        for working_text in overview.count_busy_agents(machine_state.dashboard.all_agents):
+            if len(working_text) + _PART_MARGIN > free_width // 2:
+                break
             parts.append((working_text, "$second", "app.show('working')"))
             free_width -= len(working_text) + _PART_MARGIN
         # Take the first wording of the usage that fits, and align it to the right.

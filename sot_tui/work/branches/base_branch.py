@@ -172,9 +172,11 @@ class BaseBranchFinder:
         tip = self._read_branch_refs_cached(name).commit
         if not (tip and head and base.name):
             return base
-        shared = self._reader.read_output_text("merge-base", tip, head)
-        if shared and not landed.compare_commit_with_target_branch(self._reader, base.name, shared).is_merged:
-            return BaseBranch(name, refs.HEADS + name)
+        # Work that was not committed is on no branch, and `head` has it as a snapshot.
+        snapshots = stacked.list_snapshots_in_history(self._reader, name, head)
+        for shared in filter(None, (self._reader.read_output_text("merge-base", tip, head), *snapshots)):
+            if not landed.compare_commit_with_target_branch(self._reader, base.name, shared).is_merged:
+                return BaseBranch(name, refs.HEADS + name)
         return base
 
     def _read_branch_refs_cached(self, name: str) -> refs.BranchRefs:

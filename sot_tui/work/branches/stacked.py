@@ -71,6 +71,12 @@ def read_records(reader: GitReader, commits: Sequence[str] = ()) -> StackRecords
     return records
 
 
+def list_snapshots_in_history(reader: GitReader, branch: str, head: str) -> list[str]:
+    """List the snapshots of a branch's files that the commit `head` builds on."""
+    options = ("--format=%(objectname)", f"--merged={head}")
+    return reader.read_output_text("for-each-ref", *options, f"{SNAPSHOT_REFS}/{branch}").split()
+
+
 def holds_any_file(folder: str, snapshot: str, names: Collection[str]) -> bool:
     """Return whether a snapshot changes any of the files `names`."""
     return bool(names) and not set(git.list_changed_files(folder, f"{snapshot}^", snapshot)).isdisjoint(names)

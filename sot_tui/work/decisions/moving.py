@@ -1,4 +1,4 @@
-"""Moves a follower's own change off rejected work, onto the branch that remains below it.
+"""Moves a task's own change onto another base: off rejected work, or onto the work of another task.
 
 The new commits are made in memory, so no hook runs and a conflict leaves the worktree as it was. Uncommitted files stay
 uncommitted. The old state, with those files, is saved under a ref before anything changes.
@@ -12,7 +12,8 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch, landed, refs, stacked
-from sot_tui.work.merges import dry_run, prompts, uncommitted
+from sot_tui.work.decisions import recording
+from sot_tui.work.merges import dry_run, uncommitted
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
@@ -24,56 +25,75 @@ if TYPE_CHECKING:
 MOVED_REFS = "refs/sot-tui/moved"
 
 
-class MoveResult(NamedTuple):
+class MoveConflict(NamedTuple):
+    """A move that needs the agent. The branch's own commits are those that `boundary` lacks."""
+
+    files: tuple[str, ...]
+    onto: str
+    boundary: str
+
+
+class MovedTask(NamedTuple):
+    """A task whose own change is now on `base`. The versions are those of its files before and after."""
+
+    folder: str
     base: str
     saved_as: str
     """The ref that has the old state."""
-    prompt: str | None = None
-    """Set if the change does not apply without the rejected work. It asks the agent to move it."""
+    old_version: str
+    new_version: str
 
 
 class FollowerMove:
-    """One move of a checkout whose agent is at rest. Its methods raise SotError or OSError."""
+    """One move of a checkout whose agent is at rest. Its methods raise SotError or OSError.
 
-    def __init__(self, checkout: Checkout, finder: RejectedWorkFinder) -> None:
-        if not finder.remaining_bases:
+    `bases` are the new base, that branch's base and so on.
+    """
+
+    def __init__(self, checkout: Checkout, finder: RejectedWorkFinder, bases: Sequence[str]) -> None:
+        if not bases:
             raise RefusedError(f"No branch remains below {checkout.branch} to move it onto")
         self._checkout = checkout
         self._top = checkout.top
         self._reader = GitReader(checkout.top)
         self._finder = finder
-        self._base = finder.remaining_bases[0]
+        self._base = bases[0]
         self._onto = self._find_new_start()
         self._borrowed = self._list_borrowed_commits()
+        self.new_origin = worktrees.WorktreeOrigin(self._base, self._onto, tuple(bases[1:]))
 
-    def run(self) -> MoveResult:
+    @property
+    def is_needed(self) -> bool:
+        """Whether the checkout has another base, or lacks some of that base's present work."""
         checkout = self._checkout
+        return checkout.base != self._base or not git.is_known_ancestor(self._top, self._onto, checkout.head)
+
+    def run(self) -> MovedTask | MoveConflict:
+        checkout = self._checkout
+        old_version = self._read_version()
         files = uncommitted.read_uncommitted_files(self._top)
         old = _snapshot_files(self._top, checkout.head, files.names)
         remove_worktree.save_commit_as_backup_ref(self._top, MOVED_REFS, checkout.branch, old)
-        result = MoveResult(self._base, f"{MOVED_REFS}/{checkout.branch}/{old}")
-        origin = worktrees.WorktreeOrigin(self._base, self._onto, tuple(self._finder.remaining_bases[1:]))
 
         moved = self._apply(old)
         if not moved.tree:
-            # The old base counts for as long as the branch has its work, so an agent that fails changes nothing.
-            old_base = "" if checkout.base == self._base else checkout.base
-            waiting = origin._replace(builds_on=old_base, dropped=checkout.dropped)
-            base_branch.write_worktree_origin(checkout.git_folder, waiting)
             boundary = dry_run.commit_tree(self._top, self._onto, *dict.fromkeys((self._onto, *self._borrowed)))
-            prompt = prompts.build_move_prompt(checkout.branch, self._onto, boundary, moved.conflicts)
-            return result._replace(prompt=prompt)
+            return MoveConflict(moved.conflicts, self._onto, boundary)
 
         head = self._copy_commits()
         uncommitted.save_partly_staged_files(worktrees.Worktree(self._top, head=checkout.head, branch=checkout.branch))
         if os.path.lexists(f"{checkout.git_folder}/index.lock"):
             raise RefusedError(f"Git has locked {self._top}. Try again when it has finished")
         uncommitted.replace_files(self._top, files.names, old, moved.tree)
-        reason = f"move onto {self._base}, without rejected work"
+        reason = f"move onto {self._base}"
         git.read_output(self._top, "update-ref", "-m", reason, refs.HEADS + checkout.branch, head, checkout.head)
         git.read_output(self._top, "reset", "--quiet")
-        base_branch.write_worktree_origin(checkout.git_folder, origin)
-        return result
+        base_branch.write_worktree_origin(checkout.git_folder, self.new_origin)
+        saved_as = f"{MOVED_REFS}/{checkout.branch}/{old}"
+        return MovedTask(self._top, self._base, saved_as, old_version, self._read_version())
+
+    def _read_version(self) -> str:
+        return recording.take_snapshot(os.environ, self._top).require_version()
 
     def _find_new_start(self) -> str:
         """Return the commit from which a new follower of the remaining base would start."""

@@ -8,9 +8,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.decision_file import read_decisions
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import checkout as checkouts
-from sot_tui.work.branches import refs
+from sot_tui.work.branches import base_branch, refs
 from sot_tui.work.decisions import recording
-from sot_tui.work.decisions.moving import FollowerMove
+from sot_tui.work.decisions.moving import FollowerMove, MoveConflict, MovedTask
 from sot_tui.work.decisions.rejected import RejectedWorkFinder
 from sot_tui.work.merges import dry_run, locking, planning, prompts, uncommitted
 from sot_tui.work.merges.target import list_agents_and_shells_in_checkout
@@ -19,16 +19,6 @@ from sot_tui.work.timed_process import GitReader
 if TYPE_CHECKING:
     from sot_tui.work.checkout import Checkout
     from sot_tui.work.merges.context import MergeContext
-
-
-class MovedTask(NamedTuple):
-    """A task whose own change is now on `base`. The versions are those of its files before and after."""
-
-    folder: str
-    base: str
-    saved_as: str
-    old_version: str
-    new_version: str
 
 
 class Remedy(NamedTuple):
@@ -48,13 +38,13 @@ def remove_obstacle(context: MergeContext, folder: str) -> Remedy:
     remedy = _ask_to_return_to_branch(checkout)
     if remedy:
         return remedy
-    if not _make_finder(context, checkout).find_predecessors():
+    if not make_finder(context, checkout).find_predecessors():
         return _ask_to_resolve(checkout)
     with locking.lock_repository(context, checkout.common):
         return _move_chain(context, checkout)
 
 
-def _make_finder(context: MergeContext, checkout: Checkout) -> RejectedWorkFinder:
+def make_finder(context: MergeContext, checkout: Checkout) -> RejectedWorkFinder:
     return RejectedWorkFinder(checkout, read_decisions(context.home.disk, os.environ).values())
 
 
@@ -83,29 +73,37 @@ def _ask_to_resolve(checkout: Checkout) -> Remedy:
 def _move_chain(context: MergeContext, last: Checkout) -> Remedy:
     """Move a follower, after the tasks between it and the rejected one. Stop at the first that needs its agent."""
     reader = GitReader(last.top)
-    below = [refs.read_branch_refs(reader, branch).folder for branch in _make_finder(context, last).remaining_bases]
+    below = [refs.read_branch_refs(reader, branch).folder for branch in make_finder(context, last).remaining_bases]
     moved: list[MovedTask] = []
     for folder in filter(os.path.isdir, (*reversed(below), last.top)):
         checkout = checkouts.find_checkout(folder)
-        finder = _make_finder(context, checkout)
+        finder = make_finder(context, checkout)
         if not finder.find_predecessors():
             continue
         _refuse_if_not_movable(context, checkout)
         remedy = _ask_to_return_to_branch(checkout)
         if remedy:
             return remedy._replace(moved=tuple(moved))
-        old_version = recording.take_snapshot(os.environ, folder).require_version()
-        result = FollowerMove(checkout, finder).run()
-        if result.prompt:
-            return Remedy(tuple(moved), result.prompt, checkout.top)
-        new_version = recording.take_snapshot(os.environ, folder).require_version()
-        moved.append(MovedTask(checkout.top, result.base, result.saved_as, old_version, new_version))
+        move = FollowerMove(checkout, finder, finder.remaining_bases)
+        result = move.run()
+        if isinstance(result, MoveConflict):
+            # The old base counts for as long as the branch has its work, so an agent that fails changes nothing.
+            old_base = "" if checkout.base == move.new_origin.base else checkout.base
+            waiting = move.new_origin._replace(builds_on=old_base, dropped=checkout.dropped)
+            base_branch.write_worktree_origin(checkout.git_folder, waiting)
+            prompt = prompts.build_move_prompt(checkout.branch, result.onto, result.boundary, result.files)
+            return Remedy(tuple(moved), prompt, checkout.top)
+        moved.append(result)
     return Remedy(tuple(moved))
 
 
 def _refuse_if_not_movable(context: MergeContext, checkout: Checkout) -> None:
     if not recording.is_task_branch(checkout, checkout.branch):
         raise RefusedError(f"{checkout.branch} has the rejected work, and is not a task's branch. Take it out with git")
+    refuse_if_in_turn(context, checkout)
+
+
+def refuse_if_in_turn(context: MergeContext, checkout: Checkout) -> None:
     for occupant in list_agents_and_shells_in_checkout(checkout.top, context.list_occupants()):
         if occupant.in_turn:
-            raise RefusedError(f"{occupant.name} has not finished its turn. Move it when it has")
+            raise RefusedError(f"{occupant.name} has not finished its turn. Try again when it has")

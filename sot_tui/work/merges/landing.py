@@ -8,14 +8,14 @@ to exactly a commit that was checked, and only if it has not moved since that co
 from __future__ import annotations
 
 import os
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.merges import locking, moving, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merges import locking, moving, order, plan as plans, steps, uncommitted, wording
 from sot_tui.work.merges.blame import FailingTargetError, LandingChecks
 from sot_tui.work.merges.build import BuiltMergeCommit
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
@@ -25,7 +25,7 @@ from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.outcomes import recording
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from sot_tui.work.merges.context import MergeContext
     from sot_tui.work.merges.plan import MergeOptions, MergePlan
@@ -84,6 +84,33 @@ def describe_failure(error: Exception) -> MergeResult:
     if isinstance(error, MergeStoppedError):
         return error.result
     return MergeResult(ok=False, message=describe_error(error), failure=MergeFailureReason.ERROR)
+
+
+@contextmanager
+def _naming_opponents(plan: MergePlan, chain: list[BuiltTask]) -> Iterator[None]:
+    """Reword a conflict in the block if it is with tasks of the chain, which the plan takes for the target."""
+    try:
+        yield
+    except MergeStoppedError as stopped:
+        files = plan.result.conflicts
+        if stopped.result.failure is not MergeFailureReason.CONFLICT or not (files and chain):
+            raise
+        changers = (task for task in chain if any(change.name in files for change in task.built.changes))
+        suspects = {task.plan.source.branch: task.plan.source.head for task in changers}
+        opponents = order.list_opponents(plan, chain[0].plan.commits.start, plan.source.head, files, suspects)
+        if suspects.keys().isdisjoint(opponents):
+            raise
+        message = wording.describe_conflict(plan, files, opponents)
+        if not plan.for_request:
+            raise MergeStoppedError(MergeFailureReason.CONFLICT, message, stopped.result.fix_prompt) from stopped
+        # The target will not have the other task, so merging the target would resolve nothing.
+        advice = "To send both, let it go on from that work in the review"
+        raise MergeStoppedError(MergeFailureReason.CONFLICT, f"{message}. {advice}") from stopped
+
+
+def _raise_if_blocked(plan: MergePlan, options: MergeOptions, chain: list[BuiltTask]) -> None:
+    with _naming_opponents(plan, chain):
+        steps.raise_if_merge_is_blocked(plan, options)
 
 
 class _Landing:
@@ -341,19 +368,20 @@ class _Landing:
         if len(plan.commit_subjects) > commit_count:
             message = f"{plan.source.branch} would now bring commits that were not in the plan. Look again"
             raise MergeStoppedError(MergeFailureReason.BRANCH_CHANGED, message)
-        steps.raise_if_merge_is_blocked(plan, options)
+        _raise_if_blocked(plan, options, chain)
         if plan.is_in_place:
             plan = moving.predict_commit(plan)
         elif plan.will_commit_uncommitted_files(options):
             plan = self._commit_files(position, plan, replaced)
-            steps.raise_if_merge_is_blocked(plan, options)
+            _raise_if_blocked(plan, options, chain)
         if not self._runs_commands:
             options = options._replace(check=False)
             result = plan.result._replace(lock_files=())
             plan = plan._replace(hooks=(), result=result) if plan.settings.setup else plan
         built = BuiltMergeCommit(plan.onto, "", ())
         if plan.commit_subjects or plan.is_in_place:
-            built = self._bench.build(plan, options, self._checks.get_base_to_try(chain, plan))
+            with _naming_opponents(plan, chain):
+                built = self._bench.build(plan, options, self._checks.get_base_to_try(chain, plan))
         # A squash or rebase lands copies. The originals are recorded, so that a follower does not land them again.
         copied = plan.commits.own[-landed.MAX_COMPARED_COMMITS :]
         is_copy = plan.choose_method(options) == plans.SQUASH or plan.replays_commits(options)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.base.git.commit_body import add_task, simplify_wording
+from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
@@ -71,12 +71,13 @@ def default_merge_message(plan: MergePlan, options: MergeOptions) -> str:
     """Return a merge commit's message: the task's subject and text, and git's usual `Merge branch` line."""
     merge = f"Merge branch '{plan.source.branch}'"
     subject = _choose_subject(plan, options)
-    # The only commit of a task stands right below its merge in the log, so its subject is not said again.
-    if subject == merge or len(_list_authored_commits(plan)) == 1:
-        is_said = simplify_wording(options.task) == simplify_wording(subject)
-        return merge if is_said else add_task(merge, options.task)
+    if subject == merge:
+        return add_task(merge, options.task)
     if "commit-msg" in plan.hooks_to_run(options):  # such hooks know a merge by git's words
         return add_task(f"{merge}: {subject}", options.task)
+    # The task's only commit has this subject too, and release tools would list it twice.
+    if len(_list_authored_commits(plan)) == 1:
+        subject = f'Merge "{subject}"'
     return f"{add_task(subject, options.task)}\n\n{merge}"
 
 

@@ -149,18 +149,28 @@ class _Trial:
         )
 
     def _list_opponents(self, plan: MergePlan, head: str, conflicts: Sequence[str]) -> tuple[str, ...]:
-        """Return the target and earlier tasks that each conflict with `head`, or else all that changed those files."""
-        suspects = dict.fromkeys(key for path in conflicts for key in self._changed_by.get(path, ()))
-        if not suspects:
-            return (wording.name_start(plan),)
-        earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped)
-        alone = dry_run.compute_trial_merge(plan.checkout, plan.commits.start, head, earlier)
-        files = set(conflicts) - set(alone.conflicts)
-        opponents = [wording.name_start(plan)] if files != set(conflicts) else []
-        if files:
-            opponents += [
-                key
-                for key in suspects
-                if files.intersection(dry_run.merge_as_git_does(plan.checkout, self._heads[key], head).conflicts)
-            ]
-        return tuple(opponents or suspects)
+        suspects = {key: self._heads[key] for path in conflicts for key in self._changed_by.get(path, ())}
+        return list_opponents(plan, plan.commits.start, head, conflicts, suspects)
+
+
+def list_opponents(
+    plan: MergePlan, start: str, head: str, conflicts: Sequence[str], suspects: Mapping[str, str]
+) -> tuple[str, ...]:
+    """Return the target and the earlier tasks that each conflict with `head`, or else all the suspects.
+
+    `start` is the target's commit. `suspects` has the head of each earlier task that changes one of the files.
+    """
+    if not suspects:
+        return (wording.name_start(plan),)
+    earlier = (*plan.commits.earlier_tips, *plan.work_tree.dropped)
+    alone = dry_run.compute_trial_merge(plan.checkout, start, head, earlier)
+    files = set(conflicts) - set(alone.conflicts)
+    opponents = [wording.name_start(plan)] if files != set(conflicts) else []
+    culprits: list[str] = []
+    for key, other in suspects.items() if files else ():
+        # A follower has the work of the task below it, and with that its conflict.
+        is_inherited = any(git.is_known_ancestor(plan.checkout, culprit, other) for culprit in culprits)
+        if not is_inherited and files.intersection(dry_run.merge_as_git_does(plan.checkout, other, head).conflicts):
+            opponents.append(key)
+            culprits.append(other)
+    return tuple(opponents or suspects)

@@ -1,6 +1,6 @@
 """The prompts that ask an agent to fix what stopped its merge. No I/O.
 
-`screens/results/exchanges.py` tells these prompts from the user's own by their first words.
+`base/task_text.py` and `screens/results/exchanges.py` tell these prompts from the user's own by their first words.
 """
 
 from __future__ import annotations
@@ -75,6 +75,28 @@ def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str
         "rebase. Keep your own change working, and do not bring the rejected work back. "
         "If your task makes no sense without it, say so instead."
     )
+
+
+def build_rebase_prompt(branch: str, base: str, onto: str, boundary: str, files: Sequence[str]) -> str:
+    """Return the prompt for a task that is to follow `base`, whose work is `onto`, and conflicts with that."""
+    request = (
+        f"It is to land on top of that work. Please commit your work, run `git rebase --onto {onto} {boundary}`, "
+        f"resolve the conflicts so that both changes keep working, and finish the rebase. Do not change {base} itself."
+    )
+    if any(map(is_changelog, files)):
+        request += _CHANGELOG_REQUEST
+    return f"Your branch {branch} conflicts with {base}:\n{_format_file_list(files)}\n\n{request}"
+
+
+def build_go_on_prompt(titles: Sequence[str], first_step: str | None) -> str:
+    """Tell an agent that its task now follows others. `first_step` is the prompt for a conflict with them."""
+    opening = f"Your task now goes on from the work of:\n{_format_file_list(titles)}"
+    state = first_step or "That work is in your folder now, with your own changes on top of it."
+    request = (
+        "Then read that work. Finish whatever you left for lack of it, and use it in place of anything that you wrote "
+        "as a stand-in. If nothing is left to do, change nothing. Report on your whole task."
+    )
+    return f"{opening}\n\n{state}\n\n{request}"
 
 
 def build_finish_operation_prompt(operation: str) -> str:

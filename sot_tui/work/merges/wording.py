@@ -192,9 +192,10 @@ def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
     )
 
 
-def describe_conflict(plan: MergePlan, files: Sequence[str]) -> str:
-    cause = f"conflicts with {name_start(plan)}"
-    if plan.conflicts_with_dropped_work:
+def describe_conflict(plan: MergePlan, files: Sequence[str], opponents: Sequence[str] = ()) -> str:
+    """Say what a branch conflicts with: the branches `opponents`, or else its target."""
+    cause = f"conflicts with {join_names_with_limit(opponents, 3) or name_start(plan)}"
+    if plan.conflicts_with_dropped_work and not opponents:
         cause = "builds on work that was dropped"
     return f"{plan.source.branch} {cause}" + (f" in {join_names_with_limit(files, 3)}" if files else "")
 

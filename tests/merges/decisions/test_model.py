@@ -1,4 +1,4 @@
-"""Random chains, decisions, late edits and landings on real git, with a colleague who changes the request's branch.
+"""Random chains, moves, decisions, late edits and landings on real git, with a colleague who changes the request.
 
 The user also uses git: they delete folders, merge by hand, rename the project and its branch, and collect garbage.
 
@@ -45,6 +45,7 @@ STEPS = {
     "edit": 3,
     "take_turn": 1,
     "move": 1,
+    "go_on": 4,
     "land": 4,
     "delete_folder": 3,
     "rename": 1,
@@ -171,6 +172,30 @@ class World:
         present = self.read_folder(task)
         assert task.lines <= present
         assert all(present.isdisjoint(other.lines) for other in rejected)
+
+    def go_on(self, task):
+        """Let a task go on from one or two others. Only a circle or rejected work may stand in the way."""
+        undelivered = self.list_undelivered()
+        others = [other for other in undelivered if other is not task]
+        picked = self.dice.sample(others, min(len(others), self.dice.randint(1, 2)))
+        below = [*reversed(task.below), *(member for other in picked for member in (*reversed(other.below), other))]
+        chain = [member for member in dict.fromkeys(below) if member in undelivered]
+        if not picked or {task, *chain} & set(self.in_request):
+            return
+        self.log.append(f"  from {[other.name for other in picked]}")
+        result = self.user.go_on(task.name, *(other.name for other in picked))
+        self.log.append(f"  {result['fault'] or result['sentence']}")
+        must_refuse = task in chain or any(member.decision == "rejected" for member in (task, *chain))
+        assert bool(result["fault"]) == must_refuse
+        if must_refuse:
+            return
+        for position, member in enumerate([*chain, task]):
+            member.below = chain[:position][::-1]
+        for other in undelivered:  # a follower stays on the task that was moved, and lands after all below that
+            if other.below and other not in chain and other is not task:
+                other.below = [other.below[0], *other.below[0].below]
+        assert set().union(task.lines, *(other.lines for other in picked)) <= self.read_folder(task)
+        self.check()
 
     def land(self, first):
         """Try to land some tasks. One without a decision is never named, since that would allow it to land."""

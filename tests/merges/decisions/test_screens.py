@@ -86,7 +86,7 @@ async def test_conflict_and_then_an_unfinished_merge_need_the_user_and_go_back_w
         await press_on(opened, "a", "plus")
         await wait_for_cause(opened, "a", Cause.ACCEPTED)
         project.save(project.work, {"a": "theirs\n"})
-        await see(opened, "It conflicts with its base: a")
+        await see(opened, "It conflicts with main in a")
         await opened.pilot.press("E")
         await opened.until(lambda: "git merge main" in str(read_inbox(comm_home, "a")))
 

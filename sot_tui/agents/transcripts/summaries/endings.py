@@ -56,6 +56,15 @@ def keep_report(before_mail: str, after_mail: str) -> str:
     return keep_question(before_mail, after_mail)
 
 
+def keep_headline(before_upkeep: str, after_upkeep: str) -> str:
+    """Return the ending that counts after a turn which only saw to the branch. A result still describes the task."""
+    before = find_report(before_upkeep)
+    after = find_report(after_upkeep)
+    was_done = before is not None and not (before.asks or before.waits)
+    is_open = is_question(after_upkeep) or (after is not None and after.waits)
+    return before_upkeep if was_done and not is_open else after_upkeep
+
+
 def _quote_last_sentence(markdown: str) -> str:
     """Return the last sentence on one line, or the question if the text ends with its choices."""
     lines = markdown[-8 * LINE_CHARS :].strip().split("\n")

@@ -10,6 +10,7 @@ from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts import events, senders, tags
 from sot_tui.agents.transcripts.summaries import endings, wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -77,9 +78,13 @@ class ConversationSummary(NamedTuple):
     """The slash command or `!` command that was typed last. It is the first prompt if the model replies to it."""
     is_notified_turn: bool = False
     """Whether news of the agent's own background work started the last turn. Its answer is a result, unlike mail's."""
+    is_upkeep_turn: bool = False
+    """Whether one of our prompts about the branch, such as to resolve a conflict, started the last turn."""
 
     @property
     def ending(self) -> str:
+        if self.is_upkeep_turn:
+            return endings.keep_headline(self.earlier_ending, self.answer_end)
         is_still_asking = self.is_notified_turn and endings.is_reported_question(self.earlier_ending)
         if self.is_mail_turn or is_still_asking:
             return endings.keep_question(self.earlier_ending, self.answer_end)
@@ -120,6 +125,7 @@ class ConversationSummary(NamedTuple):
         return session._replace(
             title=wording.unwrap_hand_over_title(title or self.name_or_first_prompt),
             is_mail_turn=self.is_mail_turn,
+            is_upkeep_turn=self.is_upkeep_turn,
             prompted_at=self.prompted_at,
             activity=self.current_activity_text if is_active else "",
             answer=answer,
@@ -154,6 +160,7 @@ class ConversationSummary(NamedTuple):
             limit_resets=0.0,
             is_mail_turn=False,
             is_notified_turn=False,
+            is_upkeep_turn=False,
             has_asked_by_mail=False,
             earlier_prompt_at=self.prompted_at,
             earlier_ending="" if self.has_asked_by_mail else self.ending,
@@ -177,9 +184,12 @@ class ConversationSummary(NamedTuple):
         if events.is_mail(parts):
             return summary._replace(is_mail_turn=True)
         typed = events.event_from_prompt(parts)[1]
+        if BRANCH_UPKEEP_PROMPT.match(typed):
+            return summary._replace(is_mail_turn=False, is_upkeep_turn=True)
         if typed:
             # The user has replied, so a notification later in this turn has no question to keep.
-            return summary._replace(is_mail_turn=False, earlier_ending="").with_first_prompt(typed)
+            summary = summary._replace(is_mail_turn=False, is_upkeep_turn=False, earlier_ending="")
+            return summary.with_first_prompt(typed)
         return summary._replace(is_notified_turn=True) if any(map(senders.is_notification, parts)) else summary
 
     def with_first_prompt(self, prompt: str) -> ConversationSummary:

@@ -60,19 +60,8 @@ def send_tasks(
             results |= dict.fromkeys(positions, refusal)
             continue
         sent = landing.deliver_tasks(context, group, _Sender(context, plan, options).send)
-        results.update(zip(positions, map(_explain_conflict_with_other_task, group, sent), strict=True))
+        results.update(zip(positions, sent, strict=True))
     return [results[position] for position in range(len(tasks))]
-
-
-def _explain_conflict_with_other_task(task: MergeTask, result: MergeResult) -> MergeResult:
-    """Reword a conflict that is with another task of the request, not with the target, and drop its prompt.
-
-    The agent cannot resolve such a conflict yet, because the target does not have the other task.
-    """
-    if result.failure is not MergeFailureReason.CONFLICT or not task.plan.result.tree:
-        return result
-    message = "It conflicts with another task of the pull request. Send it once that has been merged"
-    return result._replace(message=message, fix_prompt="")
 
 
 def describe_sent_request(request: CombinedRequest) -> str:

@@ -1,0 +1,218 @@
+"""A task goes on from the work of its siblings, and they land together."""
+
+import os
+import re
+import subprocess
+
+import pytest
+
+from sot_tui.fleet.lifecycle.phases import Cause
+from sot_tui.work import changes, checkout
+from sot_tui.work.conflict_forecast import ConflictForecaster
+from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
+from tests.merges.decisions.test_screens import open_on_idle_agents, press_on, see, wait_for_cause
+from tests.merges.project import LONG_AGO, files_in
+from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.transports import either_transport, over_both_transports
+
+__all__ = ["either_transport"]
+either_state = pytest.mark.parametrize("commits", [True, False], ids=["committed", "uncommitted"])
+
+
+def start_siblings(project, names, *, commits=True):
+    for name in names:
+        start_chain(project, name, commits=commits)
+
+
+def start_rivals(project, *, commits=True):
+    """Start the tasks a and b, which write the same file."""
+    for name in "ab":
+        (project.save if commits else project.write)(start_task(project, name), {"rates": f"{name}\n"})
+
+
+def read_base(project, name):
+    return checkout.find_checkout(str(project.tree(name))).base
+
+
+def list_folder(project, name):
+    return sorted(set(os.listdir(project.tree(name))) - {".git", ".gitignore", "one"})
+
+
+def resolve_as_asked(project, name, prompt):
+    folder = project.tree(name)
+    project.git("add", "--all", at=folder)
+    subprocess.run(["git", "commit", "-qm", "Add the rate"], cwd=folder, check=False, capture_output=True)
+    command = re.search(r"`(git rebase [^`]+)`", prompt)[1]
+    assert subprocess.run(command.split(), cwd=folder, check=False, capture_output=True).returncode
+    project.write(folder, {"rates": "a\nb\n"})
+    project.git("add", "rates", at=folder)
+    project.git("-c", "core.editor=true", "rebase", "--continue", at=folder)
+
+
+def forecast(project, names):
+    snapshots = [changes.read_git_snapshot(str(project.tree(name))) for name in names]
+    forecasts = ConflictForecaster().predict_conflicts(snapshots)
+    return {name: [item.branch for item in forecasts[str(project.tree(name))].conflicts] for name in names}
+
+
+@either_state
+@pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])
+def test_picking_several_chains_them_and_all_land_together(project, user, commits, method):
+    start_siblings(project, "abc", commits=commits)
+    user.accept("a", "b")
+    result = user.go_on("c", "a", "b")
+    assert "That work is in your folder now" in result["send_back"]["prompt"]
+    assert [read_base(project, name) for name in "abc"] == ["main", "wt/a", "wt/b"]
+    assert list_folder(project, "c") == ["a", "b", "c"]
+    assert read_phases(project)["b"] == "accepted"
+    user.accept("c")
+    assert "3 land together" in project.merge("c", "@b", "@a", method, "--yes")
+    assert list_files(project) == ["a", "b", "c"]
+    assert len(project.git("log", "--first-parent", "--format=%s", "main", "--", "a", "b", "c").splitlines()) == 3
+
+
+@either_state
+def test_follower_keeps_the_task_below_it(project, user, commits):
+    start_chain(project, "ac", commits=commits)
+    start_siblings(project, "b", commits=commits)
+    user.go_on("c", "b")
+    assert [read_base(project, name) for name in "abc"] == ["main", "wt/a", "wt/b"]
+    assert list_folder(project, "c") == ["a", "b", "c"]
+
+
+def test_newer_commits_of_the_target_stay_in_the_moved_task(project, user):
+    start_siblings(project, "a")
+    project.save(project.work, {"news": "news\n"})
+    start_siblings(project, "b")
+    user.go_on("b", "a")
+    assert list_folder(project, "b") == ["a", "b", "news"]
+    assert [file.path for file in changes.read_git_snapshot(str(project.tree("b"))).files] == ["b"]
+
+
+@pytest.mark.parametrize(
+    ("task", "picked", "reason"),
+    [
+        ("a", "a", "circle"),
+        ("a", "b", "wt/b builds on wt/a, so that would make a circle"),
+        ("a", "cb", "circle"),
+        ("a", "cd", "wt/d was rejected"),
+        ("a", "e", "wt/e is to land on develop, and not on main"),
+        ("a", "", "Name at least one"),
+        ("c", "a", "wt/c has been pushed"),
+    ],
+)
+@pytest.mark.usefixtures("colleague")
+def test_refusal_changes_nothing(project, user, task, picked, reason):
+    start_chain(project, "ab")
+    start_siblings(project, "cd")
+    project.git("push", "-qu", "origin", "wt/c")
+    project.git("branch", "develop")
+    project.run("worktree-new", "e", "--base", "develop", "--no-row")
+    project.register_agent("e", last_seen=LONG_AGO)
+    project.save(project.tree("e"), {"e": "e\n"})
+    user.reject("d")
+    before = project.git("for-each-ref", "refs/heads"), files_in(project.tree("a").parent)
+    assert reason in user.go_on(task, *picked)["fault"]
+    assert (project.git("for-each-ref", "refs/heads"), files_in(project.tree("a").parent)) == before
+
+
+@either_state
+def test_conflict_changes_nothing_until_the_agent_has_resolved_it(project, user, commits):
+    start_rivals(project, commits=commits)
+    prompt = user.go_on("b", "a")["send_back"]["prompt"]
+    assert "Your branch wt/b conflicts with wt/a:\n- rates" in prompt
+    assert (read_base(project, "b"), (project.tree("b") / "rates").read_text()) == ("main", "b\n")
+    resolve_as_asked(project, "b", prompt)
+    assert read_base(project, "b") == "wt/a"
+    user.accept("a", "b")
+    assert "2 land together" in project.merge("b", "@a", "--yes")
+    assert (project.work / "rates").read_text() == "a\nb\n"
+
+
+def test_conflict_between_picked_tasks_goes_to_the_upper_one(project, user):
+    start_rivals(project)
+    start_siblings(project, "c")
+    result = user.go_on("c", "a", "b")
+    assert "has to resolve a conflict first" in result["sentence"]
+    assert list_folder(project, "c") == ["c"]
+    resolve_as_asked(project, "b", result["send_back"]["prompt"])
+    user.go_on("c", "a", "b")
+    assert (project.tree("c") / "rates").read_text() == "a\nb\n"
+
+
+@either_state
+def test_rejecting_the_picked_task_keeps_its_work_out(project, user, commits):
+    start_siblings(project, "ab", commits=commits)
+    user.go_on("b", "a")
+    user.accept("b")
+    user.reject("a")
+    assert "which you rejected" in project.merge("b", "--into", "main", "--yes", code=1)
+    user.unblock("b")
+    project.merge("b", "--yes")
+    assert list_files(project) == ["b"]
+
+
+def test_conflicts_are_forecast_across_chains_and_laid_to_the_task_that_has_them(project):
+    project.save(project.work, {"rates": "".join(f"{number}\n" for number in range(20)), "taxes": "0\n"})
+    rates = (project.work / "rates").read_text()
+    project.save(start_task(project, "a"), {"rates": f"a{rates}"})
+    project.save(start_task(project, "b", "a"), {"rates": f"a{rates}b\n", "taxes": "b\n"})
+    project.save(start_task(project, "c"), {"rates": f"c{rates}"})
+    project.save(start_task(project, "d"), {"taxes": "d\n"})
+    assert forecast(project, "abcd") == {"a": ["wt/c"], "b": ["wt/d"], "c": ["wt/a"], "d": ["wt/b"]}
+
+
+@pytest.mark.parametrize("how", ["--merge", "--together"])
+@pytest.mark.usefixtures("colleague")
+def test_task_that_is_left_out_names_its_sibling(project, how):
+    start_rivals(project)
+    output = project.merge("a", "@b", how, "--yes", code=1)
+    assert "wt/b conflicts with wt/a in rates" in output
+    assert "conflicts with main" not in output
+
+
+@over_both_transports
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_round_proposes_the_rival_and_lets_the_user_tick_others(project, comm_home):
+    start_rivals(project, commits=False)
+    start_siblings(project, "c", commits=False)
+    async with open_on_idle_agents(project, comm_home) as opened:
+        await press_on(opened, "b", "f")
+        await see(opened, "B lets it go on from")
+        await opened.pilot.press("B")
+        await see(opened, "conflicts in rates")
+        await see(opened, "go on from 1 ticked task")
+        await opened.pilot.press("tab")
+        await see(opened, "go on from this one")
+        await opened.pilot.press("down", "enter")
+        await opened.until(lambda: "Your task now goes on from" in str(read_inbox(comm_home, "b")))
+    assert (read_base(project, "b"), list_folder(project, "b")) == ("wt/c", ["c", "rates"])
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_task_left_out_of_a_request_goes_on_from_its_rival_and_joins_that_request(project, comm_home, colleague):
+    project.git("config", "sot-tui.check", "true")
+    project.git("config", "sot-tui.method", "pr")
+    start_rivals(project)
+    async with open_on_idle_agents(project, comm_home) as opened:
+        for name in "ab":
+            await press_on(opened, name, "plus")
+            await wait_for_cause(opened, name, Cause.ACCEPTED)
+        await opened.pilot.press("M")
+        await see(opened, "(y)")
+        await opened.pilot.press("y")
+        await wait_for_cause(opened, "b", Cause.CONFLICT)
+        await opened.pilot.press("escape")
+        await see(opened, "It conflicts with wt/a in rates")
+        opened.nav.select("b")
+        await opened.pilot.press("E")
+        await opened.until(lambda: "git rebase --onto" in str(read_inbox(comm_home, "b")))
+        resolve_as_asked(project, "b", str(read_inbox(comm_home, "b")))
+        project.git("config", "sot-tui.method", "merge")  # as if the user had chosen the request in the dialog
+        await press_on(opened, "b", "plus")
+        await wait_for_cause(opened, "b", Cause.ACCEPTED)
+        await opened.pilot.press("M")
+        await see(opened, "Send 2 tasks as one pull request")
+        await see(opened, "(y)")
+        await opened.pilot.press("y")
+        await opened.until(lambda: project.git("show", f"origin/{colleague.branch}:rates") == "a\nb\n")
