@@ -130,7 +130,7 @@ async def test_small_window_shows_the_tasks_first_and_keys_choose_sandbox_and_ag
     async with open_scene(scene, (80, 24)) as opened:
         request = replace(REQUEST, source=LIST)
         await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, request, shown, may_be_one=False))
-        await opened.until(lambda: "Task number 9" in opened.screen_text())
+        await opened.until(lambda: "Task number 8" in opened.screen_text())
         for text in ("Claude Code", "Task number 1 ", "2 warnings", "It asks. Press s to use its sandbox"):
             assert text in opened.screen_text()
         dialog.action_settle()

@@ -38,6 +38,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import PromptQueue, QueuedPrompt
 from sot_tui.screens.results.page import PagePart, lay_out_page
 from sot_tui.screens.reviews import screen as review_screen
+from sot_tui.screens.reviews.review_pass import Verdict
 from sot_tui.work.reviews.values import ReviewDiff, ReviewedVersion
 from tests.reviews.repos import commit, review_folder, wait_for_texts
 from tests.reviews.review_scene import make_diff
@@ -304,7 +305,22 @@ async def test_checked_task_says_conflicts_only_of_its_base():
         assert "passed" in opened.line_of("row:shop-wt-one")
         assert "conflicts" in opened.line_of("row:shop-wt-two")
         await press(opened, "f")
-        await wait_for_texts(opened, "with the task “Task two” in tax.py, if both are merged")
+        await wait_for_texts(opened, "with “Task two” in tax.py, if both are merged")
+
+
+async def test_accepted_task_that_was_sent_back_rejoins_the_round_once_its_conflict_is_resolved():
+    scene = Morning(one="+ Done", two="+ Done")
+    async with open_round(scene) as opened:
+        await press(opened, "a")
+        await expect_title(opened, "Task two")
+        state = opened.app.machine_state
+        review_pass = opened.app.screen._round
+        review_pass.record(state.find_agent_list_entry("row:shop-wt-one"), Verdict.SENT_BACK)
+        resolved = {key: item._replace(has_unread_resolution=True) for key, item in scene.fleet.decisions.items()}
+        scene.show(scene.fleet._replace(decisions=resolved))
+        await press(opened, "a")
+        await expect_title(opened, "Accepted: Task one")
+        assert "resolved" in opened.widget_text("#changes-title")
 
 
 async def test_backspace_takes_back_a_rejection_or_an_acceptance():

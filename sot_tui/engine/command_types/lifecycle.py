@@ -56,3 +56,5 @@ class FollowTasks(UsesCallerEnvironment, Command[UnblockResult], name="follow_ta
     agent: str
     predecessors: tuple[str, ...]
     """They are chained in this order, unless one already follows another."""
+    without: tuple[str, ...] = ()
+    """The tasks whose work it has, and is to give up. If that is all, its agent is not told."""

@@ -72,39 +72,56 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
 
 @command_handler(FollowTasks)
 async def _follow_tasks(context: CommandContext, command: FollowTasks) -> UnblockResult:
-    if not command.predecessors:
+    if not (command.predecessors or command.without):
         raise RefusedError("Name at least one task to go on from")
     agent, *others = (find_task_agent(context, key) for key in (command.agent, *command.predecessors))
+    unwanted = [find_task_agent(context, key) for key in command.without]
     fleet = context.core.fleet
     for task in (agent, *others):
         status = decide_agent_phase(fleet, task, context.home.clock.now())
         if status.cause in _IN_MOTION:
             raise RefusedError(f"Nothing was done, since {_name_task(fleet, task)} {status.cause.value}")
-    return await _go_on_from(context, agent, others, command.caller_pid)
+    return await _go_on_from(context, agent, others, command.caller_pid, unwanted)
 
 
 async def _go_on_from(
-    context: CommandContext, agent: AgentView, others: Sequence[AgentView], caller_pid: int
+    context: CommandContext,
+    agent: AgentView,
+    others: Sequence[AgentView],
+    caller_pid: int,
+    unwanted: Sequence[AgentView] = (),
 ) -> UnblockResult:
     """Chain the tasks, and return the prompt for `agent`, or for a task below it that has to resolve a conflict."""
     core = context.core
     status = decide_agent_phase(core.fleet, agent, context.home.clock.now())
     workers = context.get(MergeQueue).workers
-    task = {"task": "go on", "folder": agent.work_folder, "others": [other.work_folder for other in others]}
+    task = {
+        "task": "go on",
+        "folder": agent.work_folder,
+        "others": [other.work_folder for other in others],
+        "unwanted": [other.work_folder for other in unwanted],
+    }
     try:
         remedy = await workers.run(Remedy, await workers.read_environment(caller_pid), task)
     except RefusedError as error:
         raise RefusedError(name_tasks_in(core.fleet, agent, error.message)) from error
     agents = await _follow_moves(context, agent, remedy)
-    names = " and ".join(_name_task(core.fleet, other) for other in others)
+    if remedy.refusal:
+        raise RefusedError(name_tasks_in(core.fleet, agent, remedy.refusal))
+    names = " and ".join(_name_task(core.fleet, other) for other in others or unwanted)
+    if not (others or remedy.prompt):
+        return UnblockResult(f"It no longer builds on {names}, and is checked again")
     owner = agents.get(remedy.folder) if remedy.folder else agent
     if owner is None:
         raise RefusedError(f"The work in {remedy.folder} has a conflict, and that needs an agent there")
     if remedy.prompt and owner.id != agent.id:
         message = f"{_name_task(core.fleet, owner)} has to resolve a conflict first. Try again when it has"
         return UnblockResult(message, TaskToSendBack(owner.id, remedy.prompt, is_conflict=True))
+    if remedy.prompt and not others:
+        message = "Its agent has to resolve a conflict with the work that stays below it"
+        return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt, is_conflict=True))
     if remedy.prompt and status.is_sound:  # it lacks nothing, so the conflict is all that its agent has to do
-        message = f"It goes on from {names}, once its agent has resolved the conflict"
+        message = f"{_name_task(core.fleet, agent)} goes on from {names}, once its agent has resolved the conflict"
         return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt, is_conflict=True))
     titles = [get_title(other) or labels.display_name(core.fleet, other) for other in others]
     prompt = prompts.build_go_on_prompt(titles, remedy.prompt)

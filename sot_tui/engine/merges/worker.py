@@ -77,7 +77,7 @@ def _lead_on(context: MergeContext, task: dict[str, Any]) -> object:
     if task["task"] == "restore":
         return lost_folders.restore_folder_of_agent(folder)
     if task["task"] == "go on":
-        return chaining.go_on_from(context, folder, task["others"])
+        return chaining.go_on_from(context, folder, task["others"], task["unwanted"])
     return obstacles.remove_obstacle(context, folder)
 
 

@@ -27,13 +27,18 @@ class Candidate(NamedTuple):
     title: str
     reason: str | None
     """Why it is proposed; None if it is not."""
+    is_below: bool
+    """The task builds on it already."""
 
 
 def list_candidates(fleet: Fleet, agent: AgentView, answer: str, now: float) -> list[Candidate]:
-    """Return the tasks that one can go on from, the proposed ones first. `answer` is that task's last answer."""
+    """Return the tasks that one can go on from, those below it and the proposed ones first.
+
+    `answer` is that task's last answer.
+    """
     usable = (other for other in _iter_neighbours(fleet, agent, answer) if _is_usable(fleet, agent, other.agent, now))
     # Work that is in a pull request goes to the bottom of a chain, where it stays as it was sent.
-    return sorted(usable, key=lambda other: (other.reason is None, other.agent.pull_request.part is None))
+    return sorted(usable, key=lambda other: (not other.is_below, not other.reason, not other.agent.pull_request.part))
 
 
 def list_proposed(fleet: Fleet, agent: AgentView, answer: str, now: float) -> list[Candidate]:
@@ -65,7 +70,7 @@ def _iter_neighbours(fleet: Fleet, agent: AgentView, answer: str) -> Iterator[Ca
             reason = f"conflicts in {', '.join(conflicts[branch.name].paths)}"
         elif other not in below and _has_any_name(answer, (other.address, name, branch.name, title)):
             reason = "named in its answer"
-        yield Candidate(other, title or name, reason)
+        yield Candidate(other, title or name, reason, other in below)
 
 
 def _has_any_name(text: str, names: tuple[str, ...]) -> bool:

@@ -155,6 +155,8 @@ def format_word(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[StyledT
     merge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     if merge and sign.state is not State.BLOCKED and not line.is_blocked:
         return (StyledTextSpan(*merge),)
+    if line.has_unread_resolution:
+        return (StyledTextSpan(" resolved", "strong"),)
     check = format_check_badge(line, now) if sign in _REFINED_BY_CHECK else None
     return (check or StyledTextSpan(f" {sign.word}", _WORD_STYLES.get(sign.state, "second")),)
 
@@ -170,8 +172,6 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
     )
     if not (merge or is_explained):
         tail += status_text.format_conflict_warning(fleet, line)
-    if line.has_unread_resolution:
-        tail.append(StyledTextSpan(" resolved", "strong"))
     if not _has_word(line):
         badge = StyledTextSpan(*merge) if merge else format_check_badge(line, now)
         if badge:

@@ -30,7 +30,7 @@ from sot_tui.screens.dialogs.yes_no import YesNoDialog
 from sot_tui.screens.merges import follow_up, unblocking
 from sot_tui.screens.merges.proposal import MergeProposal
 from sot_tui.screens.merges.target_picker import TargetBranchPicker
-from sot_tui.screens.merges.way_on import WayOn, find_way_on
+from sot_tui.screens.merges.way_on import WayOn, find_way_on, find_way_past_rivals
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -182,9 +182,9 @@ class LandingDialog(YesNoDialog[bool]):
 
     @property
     def _way_on(self) -> WayOn | None:
-        """What the reply key does if nothing can land, in place of sending `_fix_prompt`."""
+        """What the reply key does for a task that will not land, in place of sending `_fix_prompt`."""
         if self._proposal.can_any_land:
-            return None
+            return find_way_past_rivals(self.machine_state, self._proposal)
         way_on = find_way_on(self.machine_state, self._proposal)
         return way_on if way_on and (way_on.unblocks or not self._fix_prompt) else None
 
@@ -353,6 +353,9 @@ class LandingDialog(YesNoDialog[bool]):
         self._close_or_show_error(outcome)
 
     async def _take_way_on(self, way_on: WayOn) -> None:
+        if way_on.rivals:
+            self._close_or_show_error(await unblocking.go_on_from(self.machine_state, way_on.line, way_on.rivals))
+            return
         if not way_on.unblocks:
             await self.app.run_action(f"review_task({way_on.line.identity!r})")
             return

@@ -177,9 +177,10 @@ def _render_summary(proposal: MergeProposal, width: int) -> list[Content]:
     ]
     landing = [merge for merge in merges if not forecasts[merge.preview.agent].stays]
     notes = _list_notes(proposal, landing)
-    if any(other in forecasts for forecast in forecasts.values() for other in forecast.conflicts_with):
-        key = key_label_for("target", KeyContext.CHANGES)
-        notes.insert(0, f"To land both, cancel, and press {key} on that task's page in the review")
+    if proposal.rivals:
+        name = _quote_names(proposal)[next(iter(proposal.rivals))]
+        key = key_label_for("reply", KeyContext.MERGE)
+        notes.insert(0, f"To land {name} too, press {key}: its agent resolves the conflict, and nothing is merged yet")
     return lines + [_render_paragraph(note, width, _MAX_NOTE_LINES).stylize_before("$second") for note in notes]
 
 

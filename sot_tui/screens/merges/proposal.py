@@ -304,6 +304,16 @@ class MergeProposal:
             forecasts[merge.preview.agent] = forecast._replace(problem=self.name_tasks_in(forecast.problem))
         return forecasts
 
+    @property
+    def rivals(self) -> dict[str, tuple[str, ...]]:
+        """For each task that conflicts with earlier tasks of this landing, their ids."""
+        forecasts = self.forecasts
+        opponents = {
+            agent: tuple(other for other in forecast.conflicts_with if other in forecasts)
+            for agent, forecast in forecasts.items()
+        }
+        return {agent: others for agent, others in opponents.items() if others}
+
     def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
         preview, _, description = merge
         forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from textual import on
 from textual.containers import Vertical
@@ -28,7 +28,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _BAR_CELLS = 2
-_CHAIN_NOTE = "It gets their files, its agent is told, and they land together. Several are put on top of one another."
+_CHAIN_NOTE = (
+    "It gets their files, its agent is told, and they land together. "
+    "Of several, each builds on the one before, and cannot land without it."
+)
 
 
 class _FilteredPicker(Dialog[T]):
@@ -104,29 +107,49 @@ class TargetBranchPicker(_FilteredPicker[str]):
         self.dismiss("")
 
 
-class PredecessorPicker(_FilteredPicker[tuple[str, ...]]):
-    """Returns the ids of the ticked tasks, or else that of the selected one. The proposed tasks start ticked."""
+class PredecessorChoice(NamedTuple):
+    """The ids of the tasks that one is to go on from, and of those that it is no longer to build on."""
+
+    added: tuple[str, ...]
+    removed: tuple[str, ...]
+
+
+class PredecessorPicker(_FilteredPicker[PredecessorChoice | None]):
+    """Returns how the ticks differ from what the task builds on or, if they do not, the selected task.
+
+    The tasks that it builds on start ticked, as do the proposed ones.
+    """
 
     def __init__(self, machine_state: MachineState, title: str, candidates: Sequence[Candidate]) -> None:
         super().__init__(machine_state, f"From which tasks does {title} go on?", _CHAIN_NOTE)
         self._candidates = {candidate.agent.id: candidate for candidate in candidates}
-        self._ticked = {candidate.agent.id for candidate in candidates if candidate.reason}
+        self._below = {candidate.agent.id for candidate in candidates if candidate.is_below}
+        self._ticked = self._below | {candidate.agent.id for candidate in candidates if candidate.reason}
+
+    @property
+    def _choice(self) -> PredecessorChoice:
+        added = tuple(key for key in self._candidates if key in self._ticked - self._below)
+        removed = tuple(key for key in self._candidates if key in self._below - self._ticked)
+        return PredecessorChoice(added, removed)
 
     def _list_matches(self, text: str) -> list[str]:
         return [key for key, candidate in self._candidates.items() if text.lower() in candidate.title.lower()]
 
     def _paint_choice(self, key: str, width: int) -> tuple[StyledTextSpan, ...]:
         candidate = self._candidates[key]
-        reason = show.fit_to_width(show.sanitize(f"  {candidate.reason or ''}"), width // 2).rstrip()
+        remark = "it builds on this now" if candidate.is_below else candidate.reason or ""
+        reason = show.fit_to_width(show.sanitize(f"  {remark}"), width // 2).rstrip()
         title = show.sanitize(f"[{'x' if key in self._ticked else ' '}] {candidate.title}")
-        return StyledTextSpan(show.fit_to_width(title, width - show.cell_width(reason))), StyledTextSpan(
-            reason, "second"
-        )
+        title = show.fit_to_width(title, width - show.cell_width(reason))
+        return StyledTextSpan(title), StyledTextSpan(reason, "second")
 
     def get_key_hint_label(self, action: UserAction) -> str:
         if action.name != "accept":
             return action.label
-        return f"go on from {pluralize(len(self._ticked), 'ticked task') if self._ticked else 'this one'}"
+        added, removed = self._choice
+        if added:
+            return f"go on from {pluralize(len(self._ticked), 'ticked task')}"
+        return f"do without {pluralize(len(removed), 'task')}" if removed else "go on from this one"
 
     @on(LineList.Clicked)
     def action_mark(self) -> None:
@@ -138,8 +161,10 @@ class PredecessorPicker(_FilteredPicker[tuple[str, ...]]):
 
     @on(Input.Submitted)
     def action_accept(self) -> None:
-        chosen = self._ticked or {self._list.selected_key or ""}
-        self.dismiss(tuple(key for key in self._candidates if key in chosen))
+        if self._ticked != self._below:
+            self.dismiss(self._choice)
+        elif self._list.selected_key:
+            self.dismiss(PredecessorChoice((self._list.selected_key,), ()))
 
     def action_back(self) -> None:
-        self.dismiss(())
+        self.dismiss(None)

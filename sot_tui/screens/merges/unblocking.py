@@ -29,12 +29,16 @@ async def unblock(machine: MachineState, line: AgentListEntry) -> tuple[Step, Co
     return Step.SEND_BACK, _prefer_message(result.message, CommandOutcome(outcome.succeeded, reason + outcome.message))
 
 
-async def go_on_from(machine: MachineState, line: AgentListEntry, others: tuple[str, ...]) -> CommandOutcome:
-    """Make a task follow others, and tell the agent whose move it is then."""
-    machine.show_success("Moving it onto that work …")
-    result = await machine.client.run_command(FollowTasks(line.agent.id, others))
-    if result.send_back is None:
+async def go_on_from(
+    machine: MachineState, line: AgentListEntry, others: tuple[str, ...], without: tuple[str, ...] = ()
+) -> CommandOutcome:
+    """Make a task follow `others` and no longer those of `without`, and tell the agent whose move it is then."""
+    machine.show_success("Moving it …")
+    result = await machine.client.run_command(FollowTasks(line.agent.id, others, without))
+    if result.error:
         return CommandOutcome.failure(result.error)
+    if result.send_back is None:
+        return CommandOutcome(succeeded=True, message=result.message)
     return _prefer_message(result.message, await _send_back(machine, result.send_back))
 
 

@@ -1,4 +1,4 @@
-"""Chooses what the merge dialog offers when nothing in it can land, and no agent has anything to fix. No I/O."""
+"""Chooses what the merge dialog offers for a task that will not land, if no agent has anything to fix. No I/O."""
 
 from __future__ import annotations
 
@@ -21,6 +21,17 @@ class WayOn(NamedTuple):
     line: AgentListEntry
     label: str
     unblocks: bool = False
+    rivals: tuple[str, ...] = ()
+    """The ids of the tasks that it conflicts with, if the button lets it go on from those."""
+
+
+def find_way_past_rivals(machine: MachineState, proposal: MergeProposal) -> WayOn | None:
+    """Return the offer for the first task that is left out because it conflicts with others of the landing."""
+    for agent, rivals in proposal.rivals.items():
+        line = machine.find_agent_list_entry(agent)
+        if line:
+            return WayOn(line, "Resolve first", rivals=rivals)
+    return None
 
 
 def find_way_on(machine: MachineState, proposal: MergeProposal) -> WayOn | None:

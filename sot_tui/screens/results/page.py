@@ -17,7 +17,7 @@ from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries import predecessors
-from sot_tui.fleet.queries.branch_titles import name_tasks_in
+from sot_tui.fleet.queries.branch_titles import list_tasks_below, name_tasks_in
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import transcript_for_agent
@@ -211,7 +211,9 @@ def _describe_check(line: AgentListEntry) -> PagePart:
 
 def _name_predecessor(fleet: Fleet, line: AgentListEntry) -> str:
     if not line.follows:
-        return ""
+        # The list does not indent a follower that has no changes of its own.
+        below = [] if line.is_blocked else list_tasks_below(fleet, line.agent)
+        return quote_task_in_folder(fleet, below[0].work_folder) if below else ""
     git = status_text.find_git_status(fleet, line)
     return quote_task_in_folder(fleet, line.follows) or (git.base if git else "")
 
@@ -237,7 +239,7 @@ def _propose_predecessors(fleet: Fleet, line: AgentListEntry, answer: str, now: 
     names = " and ".join(quote_title(other.title) for other in proposed)
     key = key_label_for("target", KeyContext.CHANGES)
     text = f"In the review, {key} lets it go on from {names}. They then land together."
-    return PagePart("Way on", text if proposed else "", "second")
+    return PagePart("Next", text if proposed else "", "second")
 
 
 def lay_out_page(parts: Iterable[PagePart], width: int) -> list[PageRow]:

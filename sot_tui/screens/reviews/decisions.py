@@ -257,7 +257,7 @@ class TaskDecisions(ActionGroup):
 
     @in_worker(OPENING)
     async def action_target(self) -> None:
-        """Ask which tasks this one goes on from, and make it their follower."""
+        """Ask which tasks this one goes on from, and make it follow just those."""
         state = self.machine_state
         line = self._line
         if line is None:
@@ -268,11 +268,14 @@ class TaskDecisions(ActionGroup):
             return
         picker = PredecessorPicker(state, quote_title(line.title), candidates)
         chosen = await self._screen.push_screen_and_await_result(picker)
-        if not chosen:
+        if chosen is None:
             return
-        outcome = await unblocking.go_on_from(state, line, chosen)
-        if outcome.succeeded:
+        outcome = await unblocking.go_on_from(state, line, chosen.added, chosen.removed)
+        current = self._line
+        if outcome.succeeded and chosen.added:
             self.go_on(line, Verdict.SENT_BACK)
+        elif outcome.succeeded and current:
+            self._go_to(current)  # it is read again, so that an acceptance is about the files as they are now
         state.show_command_result(outcome)
 
     def _has_failure_to_send(self, line: AgentListEntry) -> bool:

@@ -80,7 +80,8 @@ def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: fl
         base = _get_base_branch_name(status) if selected is not DiffRange.UNCOMMITTED else ""
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
         if loaded.diff.is_since_seen:
-            note = f"Nothing has changed since you last looked, {summary.format_age(seen_at, now)}"
+            age = f", {summary.format_age(seen_at, now)}" if seen_at else ""
+            note = f"Nothing has changed since you last looked{age}"
     return [note] if note else []
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet import overview, usage
 from sot_tui.fleet.identity_cache import cache_last_result
@@ -96,7 +97,7 @@ def _name_project_and_branch(dashboard: DashboardState) -> str:
     branches = set()
     for line in lines:
         git = find_git_status(fleet, line)
-        if git and not (line.follows or line.agent.planned_task):
+        if git and not (line.follows or line.agent.planned_task or git.base.startswith(WORKTREE_BRANCH_PREFIX)):
             branches.add(git.branch if would_merge_only_commit(git) else git.base)
     branches.discard("")
     name = lines[0].project.name

@@ -1,6 +1,7 @@
 """Lets a task go on from the work of other tasks, by making one chain of them all with that task on top.
 
 A branch has one base, so a task that needs two others can only follow the second, which then follows the first.
+A task can be taken out of such a chain again.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from sot_tui.work.decisions.moving import FollowerMove, MoveConflict, MovedTask
 from sot_tui.work.decisions.obstacles import Remedy, make_finder, refuse_if_in_turn
 from sot_tui.work.merges import locking, prompts
 from sot_tui.work.timed_process import GitReader
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,21 +27,25 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.context import MergeContext
 
 
-def go_on_from(context: MergeContext, folder: str, other_folders: Sequence[str]) -> Remedy:
-    """Move the task in `folder` onto those in `other_folders`. Raises SotError or OSError.
+def go_on_from(
+    context: MergeContext, folder: str, other_folders: Sequence[str], unwanted_folders: Sequence[str]
+) -> Remedy:
+    """Move the task in `folder` off those in `unwanted_folders`, and onto those in `other_folders`.
 
-    It stops at the first task whose change does not apply, and returns the prompt for that task's agent.
+    It stops at the first task whose change does not apply. Raises SotError or OSError.
     """
     with locking.lock_repository(context, git.find_common_git_folder(folder)):
         picked = [checkouts.find_checkout(other) for other in other_folders]
-        return _Chain(context, checkouts.find_checkout(folder), picked).build()
+        unwanted = {checkouts.find_checkout(other).branch for other in unwanted_folders}
+        return _Chain(context, checkouts.find_checkout(folder), picked, unwanted).build()
 
 
 class _Chain:
     """The tasks that are to follow one another. Creating it refuses whatever can be known before a file changes."""
 
-    def __init__(self, context: MergeContext, last: Checkout, picked: Sequence[Checkout]) -> None:
+    def __init__(self, context: MergeContext, last: Checkout, picked: Sequence[Checkout], unwanted: set[str]) -> None:
         self._context = context
+        self._unwanted = unwanted
         self._last = last
         self._reader = GitReader(last.top)
         self._picked = {checkout.branch for checkout in picked}
@@ -51,7 +57,8 @@ class _Chain:
             below += [*self._list_tasks_below(checkout), checkout.branch]
             if last.branch in below:
                 raise RefusedError(f"{checkout.branch} builds on {last.branch}, so that would make a circle")
-        self._tasks = [*map(self._find_task, dict.fromkeys(below)), last]
+        wanted = [branch for branch in dict.fromkeys(below) if branch not in unwanted]
+        self._tasks = [*map(self._find_task, wanted), last]
         for checkout in self._tasks:
             refuse_if_in_turn(context, checkout)
 
@@ -106,6 +113,8 @@ class _Chain:
     def _count_staying_tasks(self) -> int:
         """Count the tasks at the bottom that are in their place already, and have all that they are to pass on."""
         lowest = self._tasks[0]
+        if lowest.base in self._unwanted:
+            return 0
         forks = (git.read_output(task.top, "merge-base", task.head, lowest.base_ref) for task in self._tasks[1:])
         # Otherwise the move would take newer commits of the target away from the others.
         if not all(git.is_known_ancestor(lowest.top, fork, lowest.head) for fork in forks):
@@ -119,12 +128,15 @@ class _Chain:
         return count
 
     def _move(self, checkout: Checkout, bases: Sequence[str]) -> MovedTask | Remedy | None:
-        """Return the move, or the prompt if it needs the agent. None if there is nothing to do."""
+        """Return the move, or else why it stops the chain. None if there is nothing to do."""
         finder = make_finder(self._context, checkout)
         move = FollowerMove(checkout, finder, bases)
         result = move.run() if move.is_needed else None
         if not isinstance(result, MoveConflict):
             return result
+        if checkout.base in self._unwanted:
+            files = join_names_with_limit(result.files, 3)
+            return Remedy(refusal=f"{checkout.branch} stays on {checkout.base}, since it has a conflict in {files}")
         base = bases[0]
         if base != checkout.base:
             # The new base counts only once the branch has its work, so an agent that fails changes nothing.

@@ -30,6 +30,8 @@ class Remedy(NamedTuple):
     """The checkout that the prompt is about. It may be that of a task below, which has to be moved first."""
     is_conflict: bool = False
     """The prompt asks only to resolve a conflict, which keeps an acceptance."""
+    refusal: str | None = None
+    """Why nothing more can be done. The moves have been made all the same."""
 
 
 def remove_obstacle(context: MergeContext, folder: str) -> Remedy:

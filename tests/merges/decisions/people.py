@@ -59,10 +59,10 @@ class User:
     def unblock(self, name):
         return self._machine.run_engine_command("unblock_task", agent=name)
 
-    def go_on(self, name, *others):
+    def go_on(self, name, *others, without=()):
         for task in (name, *others):
             wait_until_listed(self._machine, task)
-        return self._machine.run_engine_command("follow_tasks", agent=name, predecessors=others)
+        return self._machine.run_engine_command("follow_tasks", agent=name, predecessors=others, without=without)
 
     def _decide(self, command, name, **fields):
         wait_until_listed(self._machine, name)

@@ -80,6 +80,32 @@ def test_follower_keeps_the_task_below_it(project, user, commits):
     assert list_folder(project, "c") == ["a", "b", "c"]
 
 
+@either_state
+@pytest.mark.parametrize(
+    ("picked", "without", "bases"),
+    [("", "b", ["main", "wt/a", "wt/a"]), ("", "a", ["main", "main", "wt/b"]), ("d", "ab", ["main", "wt/a", "wt/d"])],
+)
+def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits, picked, without, bases):
+    start_chain(project, "abc", commits=commits)
+    start_siblings(project, "d", commits=commits)
+    user.accept("a", "b", "c", "d")
+    result = user.go_on("c", *picked, without=list(without))
+    assert bool(result["send_back"]) == bool(picked)
+    assert [read_base(project, name) for name in "abc"] == bases
+    kept = sorted({*"abc", *picked} - set(without))
+    assert list_folder(project, "c") == kept
+    user.reject(without[-1])
+    project.merge("c", *(f"@{name}" for name in kept if name != "c"), "--yes")
+    assert list_files(project) == kept
+
+
+def test_task_stays_on_the_work_that_its_change_needs(project, user):
+    project.save(start_task(project, "a"), {"rates": "a\n"})
+    project.save(start_task(project, "b", "a"), {"rates": "b\n"})
+    assert "wt/b stays on wt/a, since it has a conflict in rates" in user.go_on("b", without=["a"])["fault"]
+    assert read_base(project, "b") == "wt/a"
+
+
 def test_newer_commits_of_the_target_stay_in_the_moved_task(project, user):
     start_siblings(project, "a")
     project.save(project.work, {"news": "news\n"})
@@ -187,6 +213,36 @@ async def test_round_proposes_the_rival_and_lets_the_user_tick_others(project, c
         await opened.pilot.press("down", "enter")
         await opened.until(lambda: "Your task now goes on from" in str(read_inbox(comm_home, "b")))
     assert (read_base(project, "b"), list_folder(project, "b")) == ("wt/c", ["c", "rates"])
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_unticking_parts_a_task_from_the_one_below_it(project, comm_home):
+    start_chain(project, "ab")
+    async with open_on_idle_agents(project, comm_home) as opened:
+        await press_on(opened, "b", "f")
+        await see(opened, "Builds on")
+        await opened.pilot.press("B")
+        await see(opened, "it builds on this now")
+        await opened.pilot.press("tab")
+        await see(opened, "do without 1 task")
+        await opened.pilot.press("enter")
+        await see(opened, "It no longer builds on")
+    assert (read_base(project, "b"), list_folder(project, "b")) == ("main", ["b"])
+
+
+@pytest.mark.usefixtures("forked_subprocesses")
+async def test_merge_dialog_has_a_conflict_between_its_tasks_resolved(project, comm_home):
+    project.git("config", "sot-tui.check", "true")
+    start_rivals(project)
+    async with open_on_idle_agents(project, comm_home) as opened:
+        for name in "ab":
+            await press_on(opened, name, "plus")
+            await wait_for_cause(opened, name, Cause.ACCEPTED)
+        await opened.pilot.press("M")
+        await see(opened, "r resolve first")
+        await opened.pilot.press("r")
+        await opened.until(lambda: "Your branch wt/b conflicts with wt/a" in str(read_inbox(comm_home, "b")))
+    assert list_files(project) == []
 
 
 @pytest.mark.usefixtures("forked_subprocesses")

@@ -46,6 +46,7 @@ STEPS = {
     "take_turn": 1,
     "move": 1,
     "go_on": 4,
+    "do_without": 2,
     "land": 4,
     "delete_folder": 3,
     "rename": 1,
@@ -189,13 +190,31 @@ class World:
         assert bool(result["fault"]) == must_refuse
         if must_refuse:
             return
-        for position, member in enumerate([*chain, task]):
-            member.below = chain[:position][::-1]
-        for other in undelivered:  # a follower stays on the task that was moved, and lands after all below that
-            if other.below and other not in chain and other is not task:
-                other.below = [other.below[0], *other.below[0].below]
+        self.put_in_order([*chain, task])
         assert set().union(task.lines, *(other.lines for other in picked)) <= self.read_folder(task)
         self.check()
+
+    def do_without(self, task):
+        """Take one of the tasks below out of a task's chain."""
+        chain = [member for member in reversed(task.below) if member in self.list_undelivered()]
+        if not chain or any(member.decision == "rejected" or member in self.in_request for member in (task, *chain)):
+            return
+        unwanted = self.dice.choice(chain)
+        result = self.user.go_on(task.name, without=[unwanted.name])
+        self.log.append(f"  {unwanted.name}: {result['fault'] or result['sentence']}")
+        assert not result["fault"]
+        self.put_in_order([*(member for member in chain if member is not unwanted), task])
+        assert task.lines <= self.read_folder(task)
+        assert unwanted.lines.isdisjoint(self.read_folder(task))
+        self.check()
+
+    def put_in_order(self, chain):
+        for position, member in enumerate(chain):
+            member.below = chain[:position][::-1]
+        # A follower stays on the task that was moved, and lands after all below that.
+        for other in self.list_undelivered():
+            if other.below and other not in chain:
+                other.below = [other.below[0], *other.below[0].below]
 
     def land(self, first):
         """Try to land some tasks. One without a decision is never named, since that would allow it to land."""

@@ -169,7 +169,7 @@ async def test_queue_dialog_keys_act_on_the_selected_merge_even_as_the_queue_mov
         update(search={"name": HOSTILE, "text": HOSTILE, "branch": HOSTILE})
         await one.until(lambda: "test_totals.py" in one.screen_text())
         picker = TargetBranchPicker(one.app.machine_state, [])
-        spans = (*dialog._paint_merge(" search", 80, selected=True), *picker._paint_branch(HOSTILE, 80, selected=True))
+        spans = (*dialog._paint_merge(" search", 80, selected=True), *picker._paint_line(HOSTILE, 80, selected=True))
         assert "\x1b" not in one.widget_text("#merges-rule") + "".join(span.text for span in spans)
         assert all(dialog.explain_why_action_unavailable(name) for name in ("undo", "delete", "merge"))
 

@@ -212,6 +212,7 @@ def test_key_means_the_same_on_every_screen() -> None:
             (KeyContext.HELP, "next_view"),
             (KeyContext.WALL, "right"),
             (KeyContext.CHANGES, "next_view"),
+            (KeyContext.PICK_TARGET, "mark"),  # its filter takes the letters, so Tab ticks, as in fzf
         }:
             keys -= {"tab", "up", "down"}  # they go on to the next field or tile
         # In an answer or a prompt, Enter sends.
