@@ -303,7 +303,7 @@ def test_main_keeps_its_first_parent_line_if_the_branch_has_merged_main(project)
     project.commit("prices")
     project.git("merge", "-q", "--no-edit", "main", at=tree)
     land(project, "a")
-    assert read_first_parent_line(project) == ["Merge branch 'wt/a'", "prices", "one"]
+    assert read_first_parent_line(project) == ['Merge "Write a"', "prices", "one"]
 
 
 @pytest.mark.usefixtures("runs")

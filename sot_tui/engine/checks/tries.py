@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
-from sot_tui.engine.client import SendPrompt
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.planned.conditions import IN_TURN, NOW, StartCondition
@@ -86,8 +85,8 @@ class TrySender:
         if not agent.queue.pause_reason:
             # It gave up its place for the check. A prompt that waits for one goes before any task that has not started.
             when = NOW if self._core.get(Places).claim_place(agent.id) else StartCondition(IN_TURN)
-            prompt = SendPrompt(agent.id, record.details.fix_prompt, record.prompt_id, when=when)
-            result = await self._core.get(PromptDispatcher).accept(prompt)
+            prompts = self._core.get(PromptDispatcher)
+            result = await prompts.send_prompt(agent.id, record.details.fix_prompt, record.prompt_id, when=when)
             refusal = "" if result.succeeded else result.reason
         if records.get(agent.id) is record and (is_overdue or not refusal):
             records[agent.id] = end_tries(record, refusal) if refusal else record._replace(is_prompt_queued=True)

@@ -35,6 +35,7 @@ from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import parse_terminal_id
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import CONTINUE_PROMPT, NO_QUEUE, Continuation, State
@@ -151,14 +152,16 @@ class PromptDispatcher:
 
     # -- commands ----------------------------------------------------------------------------------------------------
 
-    async def send_prompt(self, agent_id: str, text: str, prompt_id: str) -> SendPromptResult:
+    async def send_prompt(
+        self, agent_id: str, text: str, prompt_id: str, *, when: StartCondition = NOW
+    ) -> SendPromptResult:
         """Add a prompt to an agent's queue. Repeating this with the same id does not send it twice."""
-        return await self.accept(SendPrompt(agent_id, text, prompt_id))
+        return await self.accept(SendPrompt(agent_id, text, prompt_id, when=when))
 
     async def send_prompt_next(
         self, agent_id: str, text: str, prompt_id: str, *, first_task: bool = False
     ) -> SendPromptResult:
-        """Like `send_prompt`, but ahead of the other prompts, and despite a pause or a usage limit."""
+        """Queue a prompt ahead of the other prompts, and despite a pause or a usage limit."""
         return await self.accept(SendPrompt(agent_id, text, prompt_id, first_task), first=True)
 
     async def send_continue(
