@@ -52,12 +52,13 @@ async def test_middle_of_a_chain_is_rejected_and_the_others_land_in_seven_keys(p
             ("1 of 3", "a"),
             ("2 of 3", "x"),
             ("It builds on wt/b, which you rejected. Press E to move", "E"),
-            ("Moved its own change onto wt/a", "a"),
+            ("Moved its own change onto wt/a", ""),
+            ("No new changes since you last looked", "a"),  # its page has been read again
             ("2 tasks to merge", "M"),
             ("(y)", "y"),
         ):
             await see(opened, text)
-            await opened.pilot.press(key)
+            await opened.pilot.press(*key)
         await see(opened, "2 merged")
     assert list_files(project) == ["a", "c"]
 
