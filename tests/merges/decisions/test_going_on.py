@@ -99,6 +99,16 @@ def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits,
     assert list_files(project) == kept
 
 
+@either_state
+@pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])
+def test_follower_does_not_bring_back_the_work_that_was_given_up_below_it(project, user, commits, method):
+    start_chain(project, "abc", commits=commits)
+    user.accept("b", "c")
+    user.go_on("b", without=["a"])
+    project.merge("c", "@b", method, "--yes")
+    assert list_files(project) == ["b", "c"]
+
+
 def test_task_stays_on_the_work_that_its_change_needs(project, user):
     project.save(start_task(project, "a"), {"rates": "a\n"})
     project.save(start_task(project, "b", "a"), {"rates": "b\n"})
@@ -193,7 +203,7 @@ def test_conflicts_are_forecast_across_chains_and_laid_to_the_task_that_has_them
 def test_task_that_is_left_out_names_its_sibling(project, how):
     start_rivals(project)
     output = project.merge("a", "@b", how, "--yes", code=1)
-    assert "wt/b conflicts with wt/a in rates" in output
+    assert output.count("wt/b conflicts with wt/a in rates") == 2  # in the plan, and in the result
     assert "conflicts with main" not in output
 
 
