@@ -17,8 +17,10 @@ from sot_tui.engine.planned.lists.reading import ReadTask
 from sot_tui.fleet.values import Fleet
 from sot_tui.history.merge_status import NOT_COMMITTED
 from sot_tui.history.recorded_status import RecordedTurns
+from sot_tui.work.merges import moving
 from sot_tui.work.outcomes import recording
 from tests.merges.decisions.people import start_task
+from tests.merges.project import land_in_process, plan_task as plan_landing
 from tests.outcomes.history import (
     end_turn,
     finish_task,
@@ -64,6 +66,24 @@ def test_task_that_the_user_merged_with_git_has_landed(project, how, removes):
         project.git("worktree", "remove", str(folder))
         project.git("branch", "-D", "wt/a")
     assert (read_plan(project, "a"), read_week(), list_turn_refs(project)) == ("merged", [("A", "landed")], [])
+
+
+@pytest.mark.parametrize("leaves_a_file", [False, True])
+def test_landing_that_is_noticed_before_it_records_itself_counts_once(project, monkeypatch, leaves_a_file):
+    folder = finish_task(project, "a", commits=True)
+    move_target = moving.move_target
+
+    def move_and_notice(*arguments):
+        move_target(*arguments)
+        if leaves_a_file:
+            project.write(folder, {"later": "later\n"})
+        recording.record_work(str(folder))
+
+    monkeypatch.setattr(moving, "move_target", move_and_notice)
+    assert land_in_process(plan_landing(project, "a")) == [None]
+    landed, *others = read_records(project)
+    assert (landed.title, landed.outcome.value, landed.is_own_landing) == ("A", "landed", True)
+    assert [record.outcome.value for record in others] == (["open"] if leaves_a_file else [])
 
 
 @pytest.mark.guard

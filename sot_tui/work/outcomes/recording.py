@@ -79,6 +79,11 @@ class _WorktreeRecord:
     def record(self) -> TaskRecord | None:
         return self._editor.records.find_in_worktree(self._worktree_id)
 
+    def find_noticed_landing(self, result: str) -> TaskRecord | None:
+        """Return the record of this worktree that already says that it has landed with the commit `result`."""
+        records = self._editor.records.list_in_folder(self._checkout.top)
+        return next((item for item in records if item.worktree == self._worktree_id and item.result == result), None)
+
     def start_record(self) -> TaskRecord:
         name = worktrees.worktree_name_from_path(self._checkout.top, os.path.dirname(self._checkout.common))
         record = TaskRecord(make_id(), Outcome.OPEN, self._now, "", worktree=self._worktree_id, name=name, files={})
@@ -232,6 +237,10 @@ class Landing(NamedTuple):
 def record_landing(folder: str, landing: Landing) -> None:
     """Record that a worktree's task has landed. Files that were left out of the landing are a new task."""
     with _open_worktree(folder, NO_LABEL) as (editor, worktree):
+        noticed = worktree.find_noticed_landing(landing.result) if landing.has_moved_target else None
+        if noticed:  # the engine has seen the target move, and has taken it for a merge by hand
+            editor.save(noticed._replace(is_own_landing=True))
+            return
         record = worktree.record
         if record is None or (record.outcome in _FINAL and landing.has_work):
             record = worktree.start_record()
