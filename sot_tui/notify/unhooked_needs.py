@@ -13,7 +13,7 @@ from sot_tui.agents.report import REPORT, SCREEN, TITLE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.checks.current import is_pushed_with_check
+from sot_tui.fleet.checks.current import has_ended_with_question, is_pushed_with_check
 from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason
@@ -157,6 +157,14 @@ def _make_dedup_key_for_open_dialog(key: str) -> str:
     return f"{engine_pushes.NEED}:{key}:open"
 
 
+def _is_unchecked_question(agent: AgentView, need: AttentionItem, now: float) -> bool:
+    """Return whether a turn has ended with a question that its task's phase will not push, since no check follows."""
+    if need.why is AttentionReason.DONE or has_ended_with_question(agent, now):
+        return False
+    # A planned task's log may have yet to show the question that its hook has recorded.
+    return not agent.task or now - (need.since or now) >= DIALOG_DELAY_SECS
+
+
 def _should_push_without_hook(
     fleet: Fleet, agent: AgentView, need: AttentionItem, now: float, hooks_push: Callable[[str], bool]
 ) -> bool:
@@ -180,8 +188,8 @@ def _should_push_without_hook(
     if session.row and agent.is_bare_session:
         return False  # its row is not listed yet, or belongs to another engine
     ends_turn = need.why is AttentionReason.DONE or agent.status(now).fact == "question"
-    if ends_turn and is_pushed_with_check(fleet, agent):  # its Stop hook is not pushed, and a question has no check
-        return need.why is not AttentionReason.DONE
+    if ends_turn and is_pushed_with_check(fleet, agent):
+        return _is_unchecked_question(agent, need, now)
     if need.why is AttentionReason.DONE:
         # The Stop hook held its push back for background work, so no hook will report this turn.
         if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):
