@@ -30,6 +30,7 @@ from sot_tui.engine.command_types.planned import *  # noqa: F403
 from sot_tui.engine.command_types.prompts import *  # noqa: F403
 from sot_tui.engine.command_types.pulls import *  # noqa: F403
 from sot_tui.engine.command_types.reviews import *  # noqa: F403
+from sot_tui.engine.command_types.servers import *  # noqa: F403
 from sot_tui.engine.command_types.terminals import *  # noqa: F403
 from sot_tui.engine.terminals.terminal_values import (
     KeyPress as KeyPress,

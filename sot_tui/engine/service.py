@@ -49,6 +49,7 @@ from sot_tui.engine.prompts import (
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.pulls import commands as pull_request_commands
 from sot_tui.engine.reviews import commands as git_commands
+from sot_tui.engine.servers import receiving as server_receiving, sending as server_sending
 from sot_tui.engine.service_supervisor import ServiceSupervisor, wait_for_event
 from sot_tui.engine.system import free_memory, machine_setup, priority
 from sot_tui.engine.terminals import commands as row_commands
@@ -99,6 +100,8 @@ FEATURES = (
     pull_request_commands,
     recognition,
     row_commands,
+    server_receiving,
+    server_sending,
     colour_commands,
     stay_awake,
     task_mail,
@@ -125,6 +128,7 @@ _INHERITED_FIELDS = (
     "decisions",
     "reviews",
     "shell_landings",
+    "offers",
     "missing_folders",
     "turns",
     "last_turn_number",

@@ -60,6 +60,8 @@ class MergeQueueEntry(NamedTuple):
     is_for_request: bool = False
     turn: TurnMark | None = None
     """The last turn before the merge got its result."""
+    is_offered: bool = False
+    """The project's own machine has yet to fetch the work from this server. The state is then `MERGED`."""
 
     @property
     def is_commit(self) -> bool:

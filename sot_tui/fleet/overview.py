@@ -169,6 +169,11 @@ class AgentListEntry(NamedTuple):
         return self.task_status is not None and self.task_status.is_blocked
 
     @property
+    def is_offered(self) -> bool:
+        """Whether it is a task whose merge waits on a server to be fetched."""
+        return self.task_status is not None and self.task_status.cause is Cause.OFFERED
+
+    @property
     def is_accepted_without_changes(self) -> bool:
         """Whether it is a task that is settled although nothing of it will land."""
         is_accepted = self.task_status is not None and self.task_status.phase is Phase.ACCEPTED

@@ -11,6 +11,7 @@ from sot_tui.agents.sessions.session import Session  # noqa: TC001  (decoding a 
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.git.check import WorkCheck  # noqa: TC001  (as above)
 from sot_tui.base.git.decisions import Decision  # noqa: TC001  (as above)
+from sot_tui.base.git.offers import Offer  # noqa: TC001  (as above)
 from sot_tui.base.git.status import GitStatus  # noqa: TC001  (as above)
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_values import json_keys, none_as_zero
@@ -623,12 +624,14 @@ class Fleet(NamedTuple):
     """The recorded tasks whose worktrees are gone, by `AgentView.work_folder`."""
     hidden_rows: tuple[str, ...] = ()
     """The ids of stored terminals that are not loaded, as under another host name. Nothing about them is forgotten."""
+    offers: Mapping[str, Offer] = MappingProxyType({})
+    """On a server, the landings that wait for their projects' own machines, by the copy's main folder."""
 
     @property
     def has_task_records(self) -> bool:
         """False if no agent can have a phase, so that a command need not load the code that decides it."""
         records = (self.started_tasks, self.checks, self.decisions, self.shell_landings, self.missing_folders)
-        return any((*records, self.git, self.pull_requests))
+        return any((*records, self.git, self.pull_requests, self.offers))
 
     @property
     def are_terminals_unknown(self) -> bool:

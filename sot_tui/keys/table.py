@@ -725,6 +725,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.PLAN, "mode", ("m",), "mode", "Change the permission mode, or choose the sandbox."),
     UserAction(KeyContext.PLAN, "time_limit", ("w",), "working time", "Change how long each task may work."),
+    UserAction(KeyContext.PLAN, "machines", ("at",), "machine", "Run the tasks on another machine, or here again."),
     UserAction(KeyContext.PLAN, "back", ("escape", "n"), "", "Go back."),
     UserAction(KeyContext.PLAN, "down", ("down", "j"), "", "One line down."),
     UserAction(KeyContext.PLAN, "up", ("up", "k"), "", "One line up."),

@@ -28,6 +28,7 @@ Examples:
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
   sot-tui spawn --task 'add refunds' --when 'after @coupons'   start once that work has passed its check
   sot-tui spawn --tasks tonight.md --tries 2 --time-limit 1h   plan the open tasks of a list
+  sot-tui --on atlas spawn --tasks tonight.md                  send this project to atlas, and plan them there
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]

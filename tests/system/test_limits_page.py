@@ -43,6 +43,7 @@ from sot_tui.screens.mail import listings, sharing
 from sot_tui.screens.reviews import code_text
 from sot_tui.screens.terminals import wall
 from sot_tui.screens.text_box import recall, sanitized
+from sot_tui.servers import secrets
 from sot_tui.verbs import send
 from sot_tui.wake import passthrough
 from sot_tui.wire import client as socket_client
@@ -152,6 +153,7 @@ LIMITS = {
     "`origin` of `pty.input`": [row_ops.ORIGIN_BYTES],
     "Messages in progress on a link": [hub.OFFERS_LIMIT],
     "Other machines": [stored.MACHINES_LIMIT],
+    "Copied files sent to a server": [secrets.MAX_FILES, secrets.MAX_SECRET_BYTES],
     "Reply from another machine": [untrusted.REPLY_CHARS, decoding.ENTRIES_LIMIT],
     "Open terminals per connection from another machine": [terminal_relay.CHANNELS_LIMIT],
     "Commands from other machines whose fate is remembered": [command_receipts.RECEIPTS_LIMIT],

@@ -80,6 +80,8 @@ class TaskRecord(NamedTuple):
     is_own_landing: bool = False
     """Whether sot-tui has moved the target to `result`, so that an undo can take it back."""
     cost: float | None = None
+    machine: str | None = None
+    """The server on which it ran. It then has no folder, branch or ref here."""
 
     @property
     def has_kept_work(self) -> bool:

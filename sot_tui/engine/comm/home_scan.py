@@ -10,7 +10,8 @@ import os
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.base.errors import describe_error
+from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.git.offers import read_offers
 from sot_tui.base.git.shell_landings import read_landing_folders
 from sot_tui.comm import registry
 from sot_tui.engine.client import EventTopic
@@ -98,13 +99,14 @@ class MessageFolderScanner:
         # They are read before mail is counted, which could otherwise start a turn of a task that is landing.
         try:
             landings = await self._core.run_in_thread("look", read_landing_folders, self._core.environ)
-        except OSError as error:
-            message = f"landings from the command line are unknown: {describe_error(error)}"
+            offers = await self._core.run_in_thread("look", read_offers, self._core.environ)
+        except (SotError, OSError) as error:
+            message = f"landings that are under way are unknown: {describe_error(error)}"
             self._core.apply_event(ServiceFailed("landings", message, self._home.clock.now()))
             return
         self._core.apply_event(ServiceRecovered("landings"))
-        if landings != self._core.fleet.shell_landings:
-            self._core.update_fleet(shell_landings=landings)
+        if (landings, offers) != (self._core.fleet.shell_landings, self._core.fleet.offers):
+            self._core.update_fleet(shell_landings=landings, offers=offers)
 
     async def _count_changed_inboxes(self) -> None:
         handles = self._core.fleet.registry_entries

@@ -310,11 +310,13 @@ class UndoMerge(UsesCallerEnvironment, Command[CommandOutcome], name="undo_merge
     """Undo a repository's last merge.
 
     Refused unless that merge produced `commit`, has not been pushed, and is not followed by later commits. The
-    commit of a combined pull request withdraws that instead.
+    commit of a combined pull request, or of a server's offer, withdraws that instead.
     """
 
     repository: str
     commit: str
+    is_for_home: bool = False
+    """In a server's copy: the project's own machine has undone this landing."""
 
 
 @frozen

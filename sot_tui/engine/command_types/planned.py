@@ -96,6 +96,10 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """Begin the trial of this agent of the plan, although this is a preview. It costs one short turn."""
     issues: tuple[tuple[int, str], ...] = ()
     """The issues that the user has read, each with its quotation, for the tasks that name them."""
+    machine: str = ""
+    """Plan in the project's copy on the machine of this name. Unless it is a preview, the base is sent first."""
+    earlier_lines: tuple[tuple[str, str, str], ...] = ()
+    """For a copy: the key, state and name of each of the list's tasks that has run at home."""
 
 
 @frozen

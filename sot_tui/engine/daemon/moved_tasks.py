@@ -33,9 +33,11 @@ _FILES_WITH_PATHS = (
     "checks.json",
     "hand-overs.json",
     "merges.json",
+    "offers.json",
     "prompts.json",
     "pull-requests.json",
     "reviewers.json",
+    "servers.json",
     "start-defaults.json",
     "tasks.json",
 )

@@ -68,7 +68,8 @@ def _describe_recorded_tasks(records: TaskRecords, listed: Mapping[str, PastTask
             shown.add(record.id)
     for record in records:
         oldest = since - _LONGEST_WAIT_SECS if record.outcome is Outcome.OPEN else since
-        if record.changed_at >= oldest and record.id not in shown:
+        # A server lists its own tasks.
+        if record.changed_at >= oldest and record.id not in shown and not record.machine:
             yield from _describe_record(records, record)
 
 

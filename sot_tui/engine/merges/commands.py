@@ -242,10 +242,15 @@ async def _plan_merge_undo(context: CommandContext, command: PlanMergeUndo) -> M
 
 @command_handler(UndoMerge, log=EventTopic.MERGE, rescan=False)
 async def _undo_merge(context: CommandContext, command: UndoMerge) -> CommandOutcome:
-    """Undo the landing that made `command.commit`, or withdraw the combined pull request that offers it."""
+    """Undo the landing that made `command.commit`, or withdraw the combined pull request or the offer with it."""
     queue = context.get(MergeQueue)
     if queue.has_pending_merge(command.repository):
         raise RefusedError("Other merges are queued in this project. Wait for them, or cancel them first")
+    offer = context.core.fleet.offers.get(command.repository)
+    if offer and offer.new == command.commit:
+        message = await _run_task_in_worker(context, str, command.caller_pid, task="withdraw offer", offer=offer)
+        await queue.follow_offers({})
+        return CommandOutcome(succeeded=True, message=message)
     pull_requests = await context.in_thread(PullRequestCache(context.home, context.core.environ).read)
     for _, request in pull_requests.list_combined_requests():
         if (request.repository, request.commit) == (command.repository, command.commit):

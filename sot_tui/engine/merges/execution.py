@@ -16,6 +16,7 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.git.landing import NO_COMMITS
 from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.servers.undoing import undo_landing
 from sot_tui.work import git
 from sot_tui.work.merges import landing, locking, plan as plans, planning, records, steps, uncommitted, undo
 from sot_tui.work.merges.context import MergeContext, MergeResult, MergeStoppedError
@@ -224,10 +225,10 @@ class _MergeAttempt:
 
 def undo_confirmed_merge(context: MergeContext, command: UndoMerge) -> str:
     """Undo the merge that the user confirmed, and return the message for them. Raises SotError."""
-    plan = undo.plan_undo(context.home, command.repository, context.list_occupants())
+    plan = undo.plan_undo(context.home, command.repository, context.list_occupants(), is_for_home=command.is_for_home)
     if plan.record.new != command.commit:
         raise RefusedError("The last merge is another one now. Look again")
-    result = undo.execute_undo(context, plan)
+    result = undo_landing(context, plan)
     if not result.ok:
         raise RefusedError(result.message)
     return result.message

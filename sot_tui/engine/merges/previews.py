@@ -26,7 +26,7 @@ from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import gh, git, worktrees
 from sot_tui.work.checks.inputs import find_unapproved_command
 from sot_tui.work.left_out_files import has_files_to_commit
-from sot_tui.work.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
+from sot_tui.work.merges import cleanup, messages, offering, order, passed_trees, plan as plans, planning, undo, wording
 from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh
@@ -317,6 +317,9 @@ def preview_undo(home: CommHome, folder: str, occupants: Sequence[AgentOrShellIn
     if request:
         heading, details = following.describe_withdrawal(request)
         return MergeUndoPreview(f"{heading}?", tuple(details), request.repository, request.commit, button="Withdraw")
+    if offer := offering.find_offer(folder):
+        heading, offer_facts = offering.describe_withdrawal(offer)
+        return MergeUndoPreview(f"{heading}?", offer_facts, offer.repository, offer.new, button="Withdraw")
     plan = undo.plan_undo(home, folder, occupants)
     title = f"{undo.format_undo_title(plan)}?"
     facts = tuple(undo.describe_undo(plan))

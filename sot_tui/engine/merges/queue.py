@@ -16,6 +16,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.git.offers import read_offers
 from sot_tui.base.json_values import decode_value
 from sot_tui.engine.client import ConfirmedMergeRequest, EventTopic, MarkTurnSeen
 from sot_tui.engine.commands import CommandContext
@@ -108,7 +109,8 @@ class MergeQueue:
                     if job.progress.is_pending:
                         text = f"{shown.branch} is already in the merge queue"
                         raise RefusedError(self.name_tasks_in(text, shown.repository))
-                    if job.progress.request_branch or job.progress.state not in {MergeState.MERGED, MergeState.UNDONE}:
+                    is_on_its_way = job.progress.request_branch or job.progress.is_offered
+                    if is_on_its_way or job.progress.state not in {MergeState.MERGED, MergeState.UNDONE}:
                         del jobs[job.id]  # the new attempt replaces one that has not landed
                 progress = MergeQueueEntry(
                     f"{batch}-{number}",
@@ -222,6 +224,22 @@ class MergeQueue:
         self._publish_progress()
         await self._save_jobs()
 
+    async def follow_offers(self, landed: Mapping[str, str]) -> None:
+        """Publish the present offers, and end the jobs of any other. `landed` has a message for each landed folder."""
+        await self._load_jobs_once()
+        offers = await self._core.run_in_thread("look", read_offers, self._core.environ)
+        self._core.update_fleet(offers=offers)
+        offered = {offer.new for offer in offers.values()}
+        ended = [job for job in self._jobs.values() if job.progress.is_offered and job.progress.commit not in offered]
+        for job in ended:
+            self._update_job(job.id, progress=job.progress._replace(is_offered=False))
+            if text := landed.get(job.request.shown.folder):
+                self._set_job_state(job.id, MergeState.MERGED, self.name_tasks_in(text, job.progress.repository))
+            else:
+                self._set_job_state(job.id, MergeState.CANCELLED, "Withdrawn before it was fetched")
+        if ended:
+            await self._save_jobs()
+
     def _mark_later_failures_retryable(self, undone: MergeQueueEntry) -> None:
         """After a merge is undone, label the later failed merges into the same target branch "Try again".
 
@@ -306,6 +324,8 @@ class MergeQueue:
             if any(result.request_branch for result in results.values()):
                 # Its tasks pass from this queue to their pull request, and are landing throughout.
                 await self._core.get(PullRequestPoller).publish_cached_statuses()
+            if any(result.is_offered for result in results.values()):
+                await self.follow_offers({})  # likewise
             jobs = [self._jobs[key] for key in self._select_pending(ids)]
             is_cancelled = any(job.cancel_requested for job in jobs)
             for job in jobs:
@@ -394,10 +414,11 @@ class MergeQueue:
             commit=commit,
             is_held=bool(result.follows),
             request_branch=result.request_branch,
+            is_offered=result.is_offered,
         )
         failure = "Nothing was committed to" if progress.is_commit else f"{progress.branch} was not merged into"
         summary = message if ok else f"{failure} {progress.target}: {message}"
-        moved = f" ({progress.target} is at {commit[:12]})" if commit else ""
+        moved = f" ({progress.target} is at {commit[:12]})" if commit and not result.is_offered else ""
         line = f"asked by {job.asked_by}, in {progress.repository}: {summary}{moved}"
         self._core.log_event(EventTopic.MERGE, line, ok)
         self._update_job(

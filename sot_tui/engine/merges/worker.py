@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.offers import Offer
 from sot_tui.base.json_values import decode_stored, decode_value
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
@@ -22,6 +23,7 @@ from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.pulls.values import CombinedRequest
 from sot_tui.work import removal
 from sot_tui.work.decisions import chaining, obstacles
+from sot_tui.work.merges import offering
 from sot_tui.work.merges.context import MergeContext, MergeResult
 from sot_tui.work.outcomes import lost_folders
 from sot_tui.work.pulls.combined import following
@@ -67,6 +69,8 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
             return [end] if end else []
         case "withdraw":
             return following.withdraw_request(context, decode_stored(CombinedRequest, task["request"]))
+        case "withdraw offer":
+            return offering.withdraw_offer(context, decode_stored(Offer, task["offer"]))
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
     return _land_jobs(engine, context, task)

@@ -33,6 +33,7 @@ from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
@@ -75,6 +76,8 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (not needed to draw the first list)
     from sot_tui.engine.planned.trials import agents, base  # noqa: PLC0415  (as above)
 
+    if command.machine:
+        return await _plan_on_server(context, command)
     core = context.core
     trials = context.get(agents.AgentTrials)
     read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
@@ -142,6 +145,25 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         base=report.description,
         running_trials=running_trials,
     )
+
+
+async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:
+    """Read the list here, and have the machine that the command names make the plan."""
+    from sot_tui.engine.planned import planning  # noqa: PLC0415  (as above)
+
+    if command.in_place and command.source is None:
+        raise RefusedError("a task for another machine needs a new worktree")
+    core = context.core
+    command = replace(command, attach_files=False)
+    await context.get(OutcomeTracker).catch_up()
+    async with _open_store(context) as store:
+        draft = await context.in_thread(partial(planning.draft_plan, core, core.environ, command, store.contents))
+    if not draft.tasks:
+        return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
+    tasks = tuple(task._replace(text=task.title) for task in draft.tasks)
+    here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
+    forwarded = replace(command, root=tasks[0].root, source=draft.source, earlier_lines=draft.earlier_lines)
+    return await run_in_worker(context, TaskPlan, forwarded, draft=here)
 
 
 def _refuse_for(warnings: Sequence[PlanWarning], topics: Container[str]) -> None:

@@ -50,9 +50,19 @@ class EarlierTasks:
         """By record id. A line has several keys, and git is asked about its task only once."""
         self._listed: set[str | None] = set()
         """The ids of the tasks whose lines `find` has met unchanged."""
+        self._server = ""
+        self._at_home: dict[str, EarlierTask] = {}
+        self.found: dict[str, EarlierTask] = {}
+        """What `find` has returned so far, by key."""
+
+    def consider_other_machine(self, server: str, lines_at_home: Iterable[tuple[str, str, str]]) -> None:
+        """At home, leave the unmerged tasks of the plan's `server` to that. On a server, add what has run at home."""
+        self._server = server
+        self._at_home = {key: EarlierTask(state, name) for key, state, name in lines_at_home}
 
     def _list_records(self, key: str) -> Sequence[TaskRecord]:
-        return self._records.list_with_key(key) if self._records else ()
+        records = self._records.list_with_key(key) if self._records else ()
+        return [record for record in records if record.machine != self._server or record.outcome is Outcome.LANDED]
 
     def find(self, key: str) -> EarlierTask | None:
         """Return what became of the task with this fingerprint, or None if it may be planned.
@@ -64,8 +74,12 @@ class EarlierTasks:
         stored = self._active_by_key.get(key)
         if stored:
             self._listed.add(stored.task.id)
-            return _describe_active_task(stored)
-        return next(filter(None, map(self._describe_record, reversed(records))), None)
+            earlier: EarlierTask | None = _describe_active_task(stored)
+        else:
+            earlier = next(filter(None, map(self._describe_record, reversed(records))), self._at_home.get(key))
+        if earlier:
+            self.found[key] = earlier
+        return earlier
 
     def list_warnings(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
         """Warn of each line that may have been done before. Call it once `find` has seen the whole list."""
@@ -123,11 +137,13 @@ class EarlierTasks:
         if record.outcome is Outcome.OPEN:
             with suppress(SotError, OSError):  # without evidence of a merge, it is still open
                 record = judging.judge_task(records, record)
-        name = sanitize_line(f"{self._project_name}/{record.name}")
+        name = sanitize_line(f"{self._project_name}/{record.name}" + (f"@{record.machine}" if record.machine else ""))
         if record.outcome in {Outcome.LANDED, Outcome.NO_CHANGE}:
             return EarlierTask("merged", name)
         if record.outcome not in {Outcome.OPEN, Outcome.REJECTED}:
             return None
+        if record.machine:  # no task here can wait for it
+            return EarlierTask("rejected" if record.outcome is Outcome.REJECTED else "started", name)
         whereabouts = judging.locate_worktree(records, record)
         is_original = whereabouts is Whereabouts.IN_ORIGINAL  # no task of a copy may wait for the original's
         if record.outcome is Outcome.REJECTED:  # its folder holds its followers, whether or not that is still there

@@ -45,6 +45,10 @@ class DraftPlan(NamedTuple):
     warnings: tuple[PlanWarning, ...] = ()
     reading: ListReport | None = None
     why_empty: str = "the list has no open task"
+    source: TaskList | None = None
+    """The list with its text, and its path as the agents know it."""
+    earlier_lines: tuple[tuple[str, str, str], ...] = ()
+    """As in `PlanTasks`."""
 
     @property
     def lines(self) -> list[int]:
@@ -65,9 +69,11 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     listed = [ReadTask(*task) for task in request.tasks]
     warnings = []
     report = None
+    earlier_lines: tuple[tuple[str, str, str], ...] = ()
     if request.source is not None:
         source = _load_list(request.source, request.root, top, environ)
         earlier = _find_earlier_tasks(top, known, core.fleet.missing_folders)
+        earlier.consider_other_machine(request.machine, request.earlier_lines)
         try:
             reading = ListReading(source, earlier.find)
         except UsageError as error:
@@ -81,6 +87,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         listed = reading.tasks
         warnings = [*earlier.list_warnings(listed), *reading.warnings]
         request = replace(request, source=source)
+        earlier_lines = tuple((key, task.state, task.name) for key, task in earlier.found.items())
     check_limits([task.text for task in listed])
     slashed = [task for task in listed if begins_with_command(task.text)]
     if slashed and not request.commands:
@@ -95,7 +102,8 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     if request.attach_files:
         tasks = [lacking.attach(task, open_attachment_store(core)) for task in tasks]
     tasks = [offline.add_issues(task, dict(request.issues)) for task in tasks]
-    return DraftPlan(tasks, [task.keys for task in listed], tuple(warnings), report)
+    keys = [task.keys for task in listed]
+    return DraftPlan(tasks, keys, tuple(warnings), report, source=request.source, earlier_lines=earlier_lines)
 
 
 def _find_earlier_tasks(top: str, known: TaskFileContents, missing_folders: Container[str]) -> EarlierTasks:

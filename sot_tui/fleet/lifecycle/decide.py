@@ -101,7 +101,8 @@ _STEPS = {
     Cause.HANGING_COMMAND: Step.REVIEW,
 }
 """What the user does about each need. For any other, they prompt the agent to go on."""
-_DELIVERED = frozenset({Cause.PULL_REQUEST, Cause.MERGED})
+_ON_ITS_WAY = frozenset({Cause.PULL_REQUEST, Cause.OFFERED})
+_DELIVERED = _ON_ITS_WAY | {Cause.MERGED}
 
 
 def decide_phase(facts: TaskFacts) -> TaskStatus:
@@ -195,7 +196,7 @@ def _decide_finished(facts: TaskFacts) -> TaskStatus:
         status = _need_user(facts.obstacle)  # its check and any failed merge were about work that will not land
     elif landing and _has_come_back(facts, landing):
         status = _need_user(landing)
-    elif landing and landing.cause is Cause.PULL_REQUEST and status.phase is not Phase.NEEDS_YOU:
+    elif landing and landing.cause in _ON_ITS_WAY and status.phase is not Phase.NEEDS_YOU:
         status = _enter(Phase.LANDING, landing)
     status = status._replace(is_being_checked=_is_being_checked(facts))
     # Every finished turn is checked, also that of work which is accepted or on its way.

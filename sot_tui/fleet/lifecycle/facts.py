@@ -26,6 +26,7 @@ from sot_tui.pulls.values import MERGED
 
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
+    from sot_tui.base.git.offers import Offer
     from sot_tui.base.git.status import GitStatus, PredictedConflict
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
@@ -272,6 +273,12 @@ def is_landing_from_shell(fleet: Fleet, agent: AgentView) -> bool:
     return bool(fleet.shell_landings) and agent.is_local and agent.work_folder in fleet.shell_landings
 
 
+def find_offer(fleet: Fleet, agent: AgentView) -> Offer | None:
+    """Return the landing that holds an agent's work, and that the project's own machine has yet to fetch."""
+    offers = fleet.offers.values() if agent.is_local else ()
+    return next((offer for offer in offers if offer.find_task(agent.work_folder)), None)
+
+
 def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn: TurnMark) -> Finding | None:
     """Return how far the task's work is on its way into its base, or None if it is not on its way.
 
@@ -282,6 +289,10 @@ def _find_landing(fleet: Fleet, agent: AgentView, check: WorkCheck | None, turn:
     merge = find_last_merge(fleet.merges, agent.id)
     if merge and merge.is_pending:
         return Finding(Cause.MERGE, merge.text, merge.since)
+    offer = find_offer(fleet, agent)
+    offered = offer.find_task(agent.work_folder) if offer else None
+    if offer and offered and not turn.is_after(offered.turn, offer.at):
+        return Finding(Cause.OFFERED, f"its work is still on {fleet.host}", offer.at)
     # This goes before git's verdict, which a commit's message can mislead. It lasts until the user decides.
     returned = agent.pull_request.returned
     decision = agent.decision or _NO_DECISION

@@ -87,6 +87,7 @@ class Cause(Enum):
     ACCEPTED = "was accepted"
     MERGE = "is being merged"
     PULL_REQUEST = "has an open pull request"
+    OFFERED = "waits to be fetched"
     MERGED = "was merged"
     REJECTED = "was rejected"
     NO_WORK = "has no work to land"

@@ -10,7 +10,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import decide_phase
-from sot_tui.fleet.lifecycle.facts import collect_facts, is_landing_from_shell
+from sot_tui.fleet.lifecycle.facts import collect_facts, find_offer, is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
@@ -33,8 +33,11 @@ def get_task_status(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus | 
     """Return the phase of an agent's task, or None if it has no work that could land."""
     is_decided = agent.decision or agent.rejection_below
     was_sent = agent.pull_request.part or agent.pull_request.returned or is_landing_from_shell(fleet, agent)
+    is_offered = find_offer(fleet, agent) is not None
     has_lost_folder = bool(fleet.missing_folders) and agent.is_local and agent.work_folder in fleet.missing_folders
-    is_known = agent.planned_task or agent.task or agent.check or is_decided or was_sent or has_lost_folder
+    is_known = (
+        agent.planned_task or agent.task or agent.check or is_decided or was_sent or is_offered or has_lost_folder
+    )
     if not (is_known or (fleet.git and agent.is_local and agent.work_folder in find_unmerged_work(fleet))):
         return None
     if agent.is_user or (agent.row and agent.row.beside) or is_phase_unknown(fleet, agent):

@@ -112,6 +112,8 @@ class PlanWarning(NamedTuple):
     """What a failed command printed."""
     issue: int | None = None
     """The number of the issue that it is about."""
+    branch: str = ""
+    """The branch that it is about."""
 
     @property
     def is_failed_trial(self) -> bool:
@@ -141,6 +143,9 @@ BASE_FAILS = "base fails"
 BASE_LACKS = "base lacks"
 TRIAL = "trial"
 ON_TRIAL = "on trial"
+SERVER_LACKS = "server lacks"
+SECRETS = "secrets"
+DIVERGED = "diverged"
 """The values of `PlanWarning.topic`."""
 DOUBTS = frozenset({NESTING, PROSE})
 """A list with one of these warnings is planned only once the user has said how to read it."""

@@ -221,6 +221,7 @@ def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) ->
     Also returns an error message for each service, which is empty if its files could be read.
     """
     from sot_tui.base.git.decision_file import read_decisions  # noqa: PLC0415  (as above)
+    from sot_tui.base.git.offers import read_offers  # noqa: PLC0415  (as above)
     from sot_tui.base.git.shell_landings import read_landing_folders  # noqa: PLC0415  (as above)
     from sot_tui.fleet.checks.check_file import read_checks  # noqa: PLC0415  (not needed for the first frame)
     from sot_tui.fleet.lifecycle.merge_file import read_merges  # noqa: PLC0415  (as above)
@@ -241,6 +242,7 @@ def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) ->
         fleet = fleet._replace(reviews=read_reviews(home, environ))
     with _noting_unreadable_file(errors, "merges"):
         fleet = fleet._replace(merges=read_merges(home.disk, environ), shell_landings=read_landing_folders(environ))
+        fleet = fleet._replace(offers=read_offers(environ))
     return fleet, errors
 
 

@@ -345,6 +345,8 @@ class ActionAvailability:
             return ()
         if line.agent.planned_task:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
+        if line.is_offered:
+            return ("merge", "changes", *EVERYDAY_ACTIONS)
         # A task that awaits review or merging offers those steps first, whatever its agent's state.
         if line.has_result and line.task_status and line.task_status.phase in {Phase.TO_REVIEW, Phase.ACCEPTED}:
             return ("undo", "changes", "merge", *_MOST_USEFUL[State.DONE].split(), *EVERYDAY_ACTIONS)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.base.git.offers import find_offer_of_project
 from sot_tui.engine.client import (
     CommandOutcome,
     DismissFinishedMerge,
@@ -20,6 +21,7 @@ from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.prompts.recipients import can_write_to
 from sot_tui.screens.prompts.sending import AGENT_REMOVED_MESSAGE, describe_successful_send, send_to_agent
+from sot_tui.screens.servers.sending import find_sent_project
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -116,6 +118,11 @@ async def confirm_and_undo_last_merge(
     If `commit` is given, fail unless the last merge produced that commit. Return the outcome, or None if the user
     declines.
     """
+    # What a server still offers is withdrawn there. What has landed here is undone here, which tells the server.
+    project = await find_sent_project(machine, folder)
+    if project and not find_offer_of_project(machine.fleet.offers, folder):
+        machine = machine.dashboard.local
+        folder = project
     plan = await machine.client.run_command(PlanMergeUndo(folder))
     if plan.error:
         return CommandOutcome.failure(plan.error)

@@ -289,6 +289,11 @@ class LandingDialog(YesNoDialog[bool]):
         if merge and merge.state is MergeState.MERGED:
             self._running_batch = ""
             self._close_with_message(CommandOutcome(succeeded=True, message=merge.text))
+            if merge.is_offered:
+                self._follow_offer(merge)
+
+    def _follow_offer(self, merge: MergeQueueEntry) -> None:
+        """Go on with a merge that waits on a server. A commit never does."""
 
     @work(group="output", exit_on_error=False)
     async def _fetch_and_show_merge_progress(self) -> None:

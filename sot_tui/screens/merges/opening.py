@@ -12,7 +12,7 @@ from sot_tui.pulls.values import CLOSED
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.merges.commit_dialog import CommitDialog
 from sot_tui.screens.merges.other_marked import OtherMarkedAgents
-from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog
+from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog, open_fetch_dialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status, would_merge_only_commit
@@ -113,6 +113,9 @@ def open_merge_dialog(
     identities = [entry.identity for entry in first]
 
     machine = dashboard.get_machine(first[0])
+    # A copy offers one landing at a time, so the one that waits comes first.
+    if any(open_fetch_dialog(app, machine, entry.agent.work_folder) for entry in first):
+        return
 
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from textual import work
 
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.offers import find_offer_of_project
 from sot_tui.engine.client import (
     MergeOutputTail,
     MergePreview,
@@ -29,6 +31,8 @@ from sot_tui.screens.merges.other_marked import OtherMarkedAgents
 from sot_tui.screens.merges.plan_frame import MergePlanFrame
 from sot_tui.screens.merges.proposal import GO_ON, ONE_EACH, MergeProposal
 from sot_tui.screens.pulls.dialog import PullRequestDialog
+from sot_tui.screens.servers import sending
+from sot_tui.screens.servers.fetch_dialog import FetchDialog
 from sot_tui.work.merges.plan import MERGE, PULL_REQUEST
 
 if TYPE_CHECKING:
@@ -37,6 +41,7 @@ if TYPE_CHECKING:
     from textual.app import App, ComposeResult
     from textual.content import Content
 
+    from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.window_state import MachineState
 
 
@@ -74,12 +79,16 @@ class MergeDialog(LandingDialog):
         self._on_sent = on_sent
         self._open_commit = open_commit
         self._follows_merge = follow
+        self.reason = ""
+        """Why the dialog has opened, if the user has not asked for it."""
         self._other_marked = other_marked or OtherMarkedAgents()
         self._asked_projects: set[str] = set()
         """The repositories whose set-up question has been considered, so that a new plan does not ask it again."""
         self._form = MergeForm(machine_state, self._proposal, self._handle_choice_changed, self._replan_for_choice)
         self._frame = MergePlanFrame(self._proposal, self._form)
         self._has_merge_to_undo = False
+        self._sent_projects: set[str] = set()
+        """The projects here whose copies on the server have these agents."""
 
     def compose(self) -> ComposeResult:
         yield self._frame
@@ -110,6 +119,8 @@ class MergeDialog(LandingDialog):
         """
         if not await self._wait_until_engine_has_decisions():
             self.dismiss(result=False)  # the status line says which task it was
+            return
+        if not await self._send_newest_commits():
             return
         for_request = self._proposal.needs_request_plans
         unchanged = () if for_request else self._list_unchanged_tasks()
@@ -145,6 +156,31 @@ class MergeDialog(LandingDialog):
             undo_plan = await self.machine_state.client.run_command(PlanMergeUndo(folder))
             self._has_merge_to_undo = not undo_plan.error
             self.update_key_hint_line()
+
+    async def _send_newest_commits(self) -> bool:
+        """Bring a server's copies up to date with the projects here. If that fails, say why and return False."""
+        server = self.machine_state
+        folders = {entry.agent.work_folder for entry in self._list_selected_entries()}
+        self._sent_projects = set(filter(None, [await sending.find_sent_project(server, folder) for folder in folders]))
+        try:
+            for root in self._sent_projects:
+                await sending.send_branches(self, root, server.name, self._into)
+        except RefusedError as error:
+            self._proposal.set_merge_previews(())
+            self._busy_text = ""
+            self._error = error.message
+            self._update_display()
+            return False
+        return True
+
+    def _describe_warning(self) -> str:
+        lands_here = (
+            "It is checked there, and lands here once you have seen what arrives" if self._sent_projects else ""
+        )
+        return super()._describe_warning() or self.reason or lands_here
+
+    def _follow_offer(self, merge: MergeQueueEntry) -> None:
+        open_fetch_dialog(self.app, self.machine_state, merge.repository)
 
     def _switch_to_commit_if_due(self, previews: tuple[MergePreview, ...]) -> bool:
         """Replace this dialog with the commit dialog if the plan calls for that, and return whether it did."""
@@ -406,6 +442,20 @@ class MergeDialog(LandingDialog):
         self.dismiss(result=True)
         if self._on_sent:
             self._on_sent()
+
+
+def open_fetch_dialog(app: App[Any], server: MachineState, folder: str) -> bool:
+    """Open the dialog for what a server's copy offers, and return whether it offers anything."""
+
+    def land_again(agents: Sequence[str], reason: str) -> None:
+        dialog = MergeDialog(server, *agents)
+        dialog.reason = reason
+        app.push_screen(dialog)
+
+    offer = find_offer_of_project(server.fleet.offers, folder)
+    if offer:
+        app.push_screen(FetchDialog(server, offer, land_again))
+    return offer is not None
 
 
 def open_commit_dialog(

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 _RESULT_SECS = 15.0
 """How long the message line reports a queue that has finished without a failure."""
 _IN_REQUEST = "in a pull request"
+_TO_FETCH = "to fetch"
 _BEING_UNDONE = "being undone"
 _CLEANED_UP = "cleaned up"
 _FIXED = "fixed"
@@ -77,6 +78,8 @@ def format_merge_badge_for_agent_list(fleet: Fleet, line: AgentListEntry) -> tup
     """Return the text and style that mark an agent whose merge is waiting, running or has failed."""
     if is_landing_from_shell(fleet, line.agent):
         return _LIST_BADGES[MergeState.RUNNING]
+    if line.is_offered:
+        return f" {_TO_FETCH}", "strong"
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge and merge.is_for_request and merge.state is MergeState.RUNNING:
         return " sending", "strong"
@@ -94,6 +97,8 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     """
     if is_landing_from_shell(fleet, line.agent):
         return "Being merged from the command line"
+    if line.is_offered:
+        return f"Its work is still on {line.machine or fleet.host}. {key_label_for('merge')} fetches it"
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""
@@ -120,7 +125,15 @@ def format_merge_counts_by_state(merges: Iterable[MergeQueueEntry], fixed: Colle
     Running merges get no number: they include the tasks that the plan left out, so it would differ from the plan's.
     """
     counts = Counter(_FIXED if merge in fixed else _choose_count_label(merge) for merge in merges)
-    labels = (_BEING_UNDONE, _IN_REQUEST, *_COUNT_LABELS.values(), *_COMMIT_LABELS.values(), _FIXED, _CLEANED_UP)
+    labels = (
+        _BEING_UNDONE,
+        _IN_REQUEST,
+        _TO_FETCH,
+        *_COUNT_LABELS.values(),
+        *_COMMIT_LABELS.values(),
+        _FIXED,
+        _CLEANED_UP,
+    )
     return ", ".join(label if label == _UNDER_WAY else f"{counts[label]} {label}" for label in labels if counts[label])
 
 
@@ -131,6 +144,8 @@ def is_only_cleaned_up(merge: MergeQueueEntry) -> bool:
 def _choose_count_label(merge: MergeQueueEntry) -> str:
     if merge.request_branch:
         return _IN_REQUEST
+    if merge.is_offered:
+        return _TO_FETCH
     if merge.is_being_undone:
         return _BEING_UNDONE
     if is_only_cleaned_up(merge):
@@ -181,5 +196,7 @@ def format_merge_queue_status(
         return CommandOutcome(succeeded=False, message=" · ".join(filter(None, parts)))
     if not any(merge.state is MergeState.MERGED for merge in current):
         return None
+    if any(merge.is_offered for merge in current):
+        return CommandOutcome(succeeded=True, message=f"{counts} · {key_label_for('merge')} fetches the work")
     sentence = " · ".join(filter(None, (counts, unpushed))) if len(current) > 1 else current[0].text
     return CommandOutcome(succeeded=True, message=sentence)

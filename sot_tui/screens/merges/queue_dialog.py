@@ -17,7 +17,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.merges import follow_up, progress_text
 from sot_tui.screens.merges.landing_dialog import OUTPUT_POLL_SECS
-from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog
+from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog, open_fetch_dialog
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
@@ -73,6 +73,8 @@ class _MergeQueueEntry(NamedTuple):
         if self.is_fixed:
             verb = "commit" if self.merge.is_commit else "merge"
             return f"Fixed. Press {key_label_for('merge', KeyContext.MERGE_QUEUE)} to {verb} it"
+        if self.merge.is_offered:
+            return f"Checked. Press {key_label_for('merge', KeyContext.MERGE_QUEUE)} to fetch it"
         if self.merge.state is MergeState.HANDED_BACK:
             return f"Asked to fix: {omit_own_title(self.merge)}"
         return omit_own_title(self.merge) or "Waiting"
@@ -80,7 +82,7 @@ class _MergeQueueEntry(NamedTuple):
     @property
     def shown_state(self) -> MergeState:
         """The state whose symbol and style the line gets."""
-        if self.merge.request_branch or self.is_fixed:
+        if self.merge.request_branch or self.merge.is_offered or self.is_fixed:
             return MergeState.WAITING
         return MergeState.RUNNING if self.merge.is_being_undone else self.merge.state
 
@@ -187,8 +189,11 @@ class MergeQueueDialog(Dialog[None]):
             self._list.select_key(self._followed)
         self._show_selected_merge_details()
         if is_following and self.is_active and self._has_landed_cleanly():
+            offered = [item for item in self._merges.values() if item.merge.is_offered]
             self._watched = ()
             self.dismiss()  # the status line below the list has the result
+            if offered:
+                open_fetch_dialog(self.app, offered[-1].machine, offered[-1].merge.repository)
 
     on_resize = refresh_from_agent_snapshot
 
@@ -314,7 +319,10 @@ class MergeQueueDialog(Dialog[None]):
         is_possible, reason = {
             "end": (merge.is_pending, "That merge has finished"),
             "cancel_all": (any(other.merge.is_pending for other in self._merges.values()), "No merge is pending"),
-            "merge": (merge.state in _UNSUCCESSFUL and is_listed, "Select a listed agent that was not merged"),
+            "merge": (
+                merge.is_offered or (merge.state in _UNSUCCESSFUL and is_listed),
+                "Select a listed agent that was not merged",
+            ),
             "undo": self._can_undo(item),
             "delete": (
                 not merge.is_pending,
@@ -370,7 +378,7 @@ class MergeQueueDialog(Dialog[None]):
 
     def action_merge(self) -> None:
         item = self._selected_merge
-        if item:
+        if item and not open_fetch_dialog(self.app, item.machine, item.merge.repository):
             machine, merge = item
             open_commit = partial(open_commit_dialog, self.app, machine, merge.agent_id) if merge.is_commit else None
             self.app.push_screen(MergeDialog(machine, merge.agent_id, open_commit=open_commit))

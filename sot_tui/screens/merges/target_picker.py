@@ -1,4 +1,4 @@
-"""The dialogs for choosing what work goes on top of: the branch to merge into, or the tasks to go on from."""
+"""The dialogs for choosing where work goes: its machine, the branch to merge into, or the tasks to go on from."""
 
 from __future__ import annotations
 
@@ -40,12 +40,13 @@ class _FilteredPicker(Dialog[T]):
     KEY_CONTEXT = KeyContext.PICK_TARGET
     AUTO_FOCUS = "#branch-filter"
     HIDES_UNAVAILABLE_KEYS = True
+    PLACEHOLDER = "type to filter"
 
     def __init__(self, machine_state: MachineState, question: str, note: str | None = None) -> None:
         super().__init__(machine_state)
         self._question = question
         self._note = note
-        self._filter = TextField(placeholder="type to filter", id="branch-filter", compact=True)
+        self._filter = TextField(placeholder=self.PLACEHOLDER, id="branch-filter", compact=True)
         self._list = LineList(self._paint_line, id="branches")
 
     def compose(self) -> ComposeResult:
@@ -84,8 +85,10 @@ class _FilteredPicker(Dialog[T]):
 class TargetBranchPicker(_FilteredPicker[str]):
     """Returns the selected branch, the typed name if no branch matches it, or "" if cancelled."""
 
+    QUESTION = "Merge into which branch?"
+
     def __init__(self, machine_state: MachineState, branches: Sequence[str]) -> None:
-        super().__init__(machine_state, "Merge into which branch?")
+        super().__init__(machine_state, self.QUESTION)
         self._branches = branches
 
     def _list_matches(self, text: str) -> list[str]:
@@ -105,6 +108,42 @@ class TargetBranchPicker(_FilteredPicker[str]):
 
     def action_back(self) -> None:
         self.dismiss("")
+
+
+class NewBranchPicker(TargetBranchPicker):
+    """Returns the name that the user types, or "" if cancelled."""
+
+    QUESTION = "Land it on which new branch?"
+    PLACEHOLDER = "its name"
+
+    def __init__(self, machine_state: MachineState) -> None:
+        super().__init__(machine_state, ())
+
+
+class MachinePicker(_FilteredPicker[str | None]):
+    """Returns the name of the selected machine, "" for this one, or None if cancelled."""
+
+    def __init__(self, machine_state: MachineState, servers: Sequence[str]) -> None:
+        super().__init__(machine_state, "Run the tasks on which machine?")
+        self._names = {**{name: name for name in servers}, "this machine": ""}
+
+    def _list_matches(self, text: str) -> list[str]:
+        return [label for label in self._names if text.lower() in label]
+
+    def _paint_choice(self, key: str, width: int) -> tuple[StyledTextSpan, ...]:
+        return (StyledTextSpan(show.fit_to_width(key, width)),)
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        return "A list runs on one machine" if name == "mark" else super().explain_why_action_unavailable(name)
+
+    @on(Input.Submitted)
+    @on(LineList.Opened)
+    def action_accept(self) -> None:
+        if self._list.selected_key:
+            self.dismiss(self._names[self._list.selected_key])
+
+    def action_back(self) -> None:
+        self.dismiss(None)
 
 
 class PredecessorChoice(NamedTuple):

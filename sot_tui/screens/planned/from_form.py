@@ -10,6 +10,7 @@ from sot_tui.fleet.planned import task_list
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
 from sot_tui.screens.dialogs.project import ask_if_due
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
+from sot_tui.screens.servers.sending import find_sent_project
 
 if TYPE_CHECKING:
     from typing import Any
@@ -68,6 +69,10 @@ async def _show_plan(screen: BaseScreen[Any], request: PlanTasks) -> str | Unpla
         and await ask_if_due(screen, machine, request.root, for_new_worktree=True, needs_check=True) is False
     ):
         return Unplanned.CANCELLED
+    # A copy has neither the newest commits nor the list as it is now, so its own project is planned and sent.
+    if has_worktree and (own_folder := await find_sent_project(machine, request.root)):
+        request = replace(request, root=own_folder, machine=machine.name)
+        machine = machine.dashboard.local
     plan = await machine.client.run_command(replace(request, preview=True))
     if not (plan.succeeded and (plan.tasks or (plan.reading and plan.reading.lines))):
         raise RefusedError(plan.message)

@@ -6,6 +6,7 @@ Every correction changes the request, and the engine then makes the plan anew.
 from __future__ import annotations
 
 import os
+from contextlib import contextmanager
 from dataclasses import replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeVar
@@ -19,10 +20,11 @@ from textual.widgets import Button
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.engine.client import CompleteWord, PromptTarget, format_command_failure
-from sot_tui.fleet.machine_keys import name_machine
+from sot_tui.fleet.machine_keys import name_machine, prefix_key_with_machine
 from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import name_agent
 from sot_tui.fleet.planned.task_list import BY_USER, IN_ORDER, NESTINGS, PHASES, RUNS, ListLine, ListReport, TaskList
@@ -30,9 +32,8 @@ from sot_tui.fleet.planned.values import PlanWarning
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING
-from sot_tui.screens.dialogs.project import open_project_dialog
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.planned import plan_text
+from sot_tui.screens.planned import plan_text, settling
 from sot_tui.screens.planned.defaults import TIME_LIMITS, fill_in_defaults
 from sot_tui.screens.planned.plan_rows import FoldedLines, PlanRow, describe_row, fold_earlier_lines, paint_row
 from sot_tui.screens.planned.trials import follow_trials
@@ -42,7 +43,7 @@ from sot_tui.screens.widgets.reader import TextViewer
 from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Sequence
+    from collections.abc import Awaitable, Iterator, Sequence
     from typing import Any
 
     from textual.app import ComposeResult
@@ -108,9 +109,13 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         """The agent's name for each task that only one agent may take. Empty unless the plan has several agents."""
         self._waits: dict[ListLine, str] = {}
         """For each line that is a task, in the plan's order: what it waits for, or "" if it starts at once."""
+        self._clone_warnings: tuple[PlanWarning, ...] = ()
+        """What a server's own folder lacks of the project here. Its engine cannot know that."""
+        self._is_changing_machine = False
+        """Until the new machine's plan is shown, confirming would start the tasks on the one that the user has left."""
         self._error = ""
-        self._asked_agents: set[str] = set()
-        """The agents whose question about trusting the project has been shown."""
+        self._asked_agents: set[tuple[str, str]] = set()
+        """The machines and agents whose question about trusting the project has been shown."""
         self._shown_issue: tuple[int, str] | None = None
         """The issue whose quotation is in the viewer. Only what the user has been shown is added to a task."""
         self._lines = LineList(self._paint, id="plan-lines")
@@ -133,6 +138,20 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def on_mount(self) -> None:
         self.show_plan(self.request, self.plan)
         self.run_worker(follow_trials(self.machine_state, self), group="trials", exit_on_error=False)
+        self.run_worker(self._compare_with_own_project(), group="clone", exit_on_error=False)
+
+    async def _compare_with_own_project(self) -> None:
+        self._clone_warnings = await settling.compare_with_own_project(self.machine_state, self.request, self.plan)
+        if self._clone_warnings:
+            self.show_plan(self.request, self.plan)
+
+    @property
+    def _place(self) -> settling.Place:
+        return settling.find_place(self.machine_state, self.request, self.plan)
+
+    @property
+    def _servers(self) -> list[str]:
+        return settling.list_servers(self.machine_state, self.plan)
 
     # -- drawing -------------------------------------------------------------------------------------------------------
 
@@ -167,7 +186,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         selected = self._selected
         self.request = fill_in_defaults(request, plan)
         self.plan = plan
-        self._warnings = plan_text.sort_warnings(self.request, plan)
+        self._warnings = [*self._clone_warnings, *plan_text.sort_warnings(self.request, plan)]
         self._error = ""
         self._waits = plan_text.describe_waits(plan, self._reading, self.machine_state.now())
         all_tasks_wait = all(self._waits.values())
@@ -194,13 +213,13 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         """Lay out the dialog. If the tasks would not fit, the settings share rows and the remarks scroll."""
         width = self.usable_width(self.MAX_WIDTH)
         plan = self.plan
-        settings = plan_text.list_settings(self.request, plan, self._reading)
+        settings = plan_text.list_settings(self.request, plan, self._reading, self._servers)
         head = plan_text.format_settings(settings, width, is_compact=False)
         remarks = self._wrap_remarks(width - _ROW_MARGIN_CELLS)
         lines = self._reading.lines if self._shows_earlier_lines else fold_earlier_lines(self._reading.lines)
         self._rows = [*lines, *self._warnings]
         # The note has a fixed height, so that the list does not move with the cursor.
-        note_rows = _NOTE_ROWS if plan.warnings or self._error else 0
+        note_rows = _NOTE_ROWS if self._warnings or self._error else 0
         available_rows = self.app.size.height - _FRAME_ROWS - note_rows
         needed_rows = _count_lines(head) + len(self._rows) + len(remarks)
         if needed_rows > available_rows or not self._rows:
@@ -220,7 +239,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     def _wrap_remarks(self, width: int) -> list[str]:
         """Return the lines of the engine's remarks on how it read the list and how the tasks will run."""
-        paragraphs = (self._reading.note, name_machine(self.plan.message, self.machine_state.name))
+        paragraphs = (self._reading.note, name_machine(self.plan.message, self._place.machine.name))
         lines: list[str] = []
         for paragraph in paragraphs:
             if paragraph:
@@ -230,7 +249,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def _format_title(self, width: int) -> Content:
         tasks = self.plan.tasks
         project = os.path.basename(tasks[0].project if tasks else self.request.root)
-        title = self.machine_state.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
+        title = self._place.machine.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
         if self._warnings:
             title += f"  {pluralize(len(self._warnings), 'warning')}, after the tasks"
         return show.make_sanitized_content(show.fit_to_width(title, width), "b")
@@ -253,7 +272,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         return plan_text.describe_solution(warning, self.request, self.plan)
 
     def _describe_remedy(self, warning: PlanWarning) -> str:
-        return plan_text.describe_remedy(warning, self._describe_solution(warning), self.machine_state.name)
+        return plan_text.describe_remedy(warning, self._describe_solution(warning), self._place.machine.name)
 
     def _paint(self, key: str, width: int, selected: bool) -> tuple[StyledTextSpan, ...]:
         return paint_row(describe_row(self._get_row(key), self._waits, self._agent_names), width, selected=selected)
@@ -261,6 +280,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     # -- keys ----------------------------------------------------------------------------------------------------------
 
     def explain_why_action_unavailable(self, name: str) -> str:
+        if self._is_changing_machine and name not in {"back", "help"}:
+            return "The machine is being changed"
         row = self._selected
         has_several_agents = len(self.plan.installed_agents) > 1
         is_possible = {
@@ -274,6 +295,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             "share": has_several_agents,
             "time_limit": self.request.time_limit is not None,
             "mode": len(self._list_modes()) > 1,
+            "machines": bool(self._servers),
         }
         if not is_possible.get(name, True):
             return "That does not apply here"
@@ -395,6 +417,34 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         by_line[row.line] = _cycle(choices, by_line.get(row.line, ""))
         self._revise(agent_by_line=tuple((line, agent) for line, agent in by_line.items() if agent))
 
+    def action_machines(self) -> None:
+        self._is_changing_machine = True
+        self._run_job(self._change_machine())
+
+    async def _change_machine(self) -> None:
+        try:
+            name = await settling.choose_machine(self, self._servers, self.request.machine)
+            if name is None:
+                return
+            request = replace(self.request, machine=name)
+            with self._showing_refusal():
+                if not name or await settling.prepare_server(self, request, self._set_border_subtitle):
+                    await self._preview(request)
+        finally:
+            self._is_changing_machine = False
+            self.update_key_hint_line()
+
+    @contextmanager
+    def _showing_refusal(self) -> Iterator[None]:
+        """Show a refusal in the block as the dialog's error, and clear what the block has said that it waits for."""
+        try:
+            yield
+        except RefusedError as error:
+            self._error = error.message
+            self._redraw()
+        finally:
+            self._set_border_subtitle("")
+
     def action_time_limit(self) -> None:
         time_limit = _cycle(TIME_LIMITS, self.request.time_limit)
         self.show_plan(replace(self.request, time_limit=time_limit), self.plan)
@@ -455,7 +505,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
                 self._run_job(self._settle_in_other_dialog(warning))
 
     async def _show_issue(self, number: int) -> None:
-        target = PromptTarget(folder=self.plan.tasks[0].root)
+        # A server has no key for the forge.
+        target = PromptTarget(folder=self.request.root if self.request.machine else self.plan.tasks[0].root)
         result = await self.machine_state.client.run_command(CompleteWord(target, f"#{number}"))
         if not self.is_open:
             return
@@ -467,23 +518,24 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
 
     async def _settle_in_other_dialog(self, warning: PlanWarning) -> None:
         """Settle a warning in another dialog, if it has one, and preview the plan again."""
-        is_about_project = warning.topic in {topics.SETUP, topics.CHECK, topics.BASE_FAILS}
-        if is_about_project:
-            await open_project_dialog(self, self.machine_state, self.request.root)
-        elif warning.topic == topics.TRUST:
-            self._asked_agents.add(warning.agent)
-            self._set_border_subtitle("Waiting for the agent …")
-            terminal = await ask_for_trust(self, self.request, self.plan.tasks[0].project, warning.agent)
-            self._set_border_subtitle("")
-            if terminal and self.is_open:
-                self.dismiss(terminal)
-                return
-        await self._preview(replace(self.request, try_base=is_about_project and bool(self.plan.base)))
+        with self._showing_refusal():
+            if warning.topic == topics.TRUST:
+                self._asked_agents.add((self.request.machine, warning.agent))
+                self._set_border_subtitle("Waiting for the agent …")
+                terminal = await ask_for_trust(self, self.request, self.plan.tasks[0].project, warning.agent)
+                if terminal and self.is_open:
+                    self.dismiss(terminal)
+                    return
+            else:
+                await settling.settle_in_dialog(self, warning, self.request, self._place)
+            tries_base = warning.topic in settling.PROJECT_TOPICS and bool(self.plan.base)
+            await self._preview(replace(self.request, try_base=tries_base))
 
     def action_confirm(self) -> None:
         """Store the plan. If an agent would ask whether to trust the project, show that question first, once."""
         questions = (warning for warning in self._warnings if warning.topic == topics.TRUST)
-        unasked = next((warning for warning in questions if warning.agent not in self._asked_agents), None)
+        machine = self.request.machine
+        unasked = next((warning for warning in questions if (machine, warning.agent) not in self._asked_agents), None)
         if unasked:
             self._run_job(self._settle_in_other_dialog(unasked))
         else:
@@ -497,12 +549,17 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             # Where the user chose nothing, the engine chose from the list's shape. Store the choices that were shown.
             as_read = self._reading.source
             source = source._replace(run=as_read.run, nested=as_read.nested)
+        self._set_border_subtitle(f"Sending to {self.request.machine} …" if self.request.machine else "")
         plan = await machine_state.client.run_command(replace(self.request, source=source))
+        self._set_border_subtitle("")
         if not plan.succeeded or not plan.tasks:
             self._error = format_command_failure("planned", plan.message, plan.code)
             self._redraw()
             return
         count = len(plan.tasks)
-        message = f"Planned {count} tasks. They need no open dashboard" if count > 1 else "Planned the task"
+        where = f" on {self.request.machine}" if self.request.machine else ""
+        message = (
+            f"Planned {count} tasks{where}. They need no open dashboard" if count > 1 else f"Planned the task{where}"
+        )
         machine_state.show_success(message)
-        self.dismiss(plan.tasks[0].id)
+        self.dismiss(prefix_key_with_machine(self.request.machine, plan.tasks[0].id))

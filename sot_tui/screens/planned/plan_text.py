@@ -14,6 +14,8 @@ from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from textual.content import Content
 
     from sot_tui.engine.client import PlanTasks, TaskPlan
@@ -41,6 +43,8 @@ _SOLUTIONS_WITHOUT_REMEDY = {
     topics.RED_TEST: "give each phase one agent",
     topics.COMMAND: "send it as a command",
     topics.FILES: "attach it to the tasks",
+    topics.SECRETS: "send it",
+    topics.DIVERGED: "keep them on another branch there",
     topics.ISSUE: "read it, and once more to add it to the task",
 }
 
@@ -100,10 +104,14 @@ def describe_waits(plan: TaskPlan, reading: ListReport, now: float) -> dict[List
     return waits
 
 
-def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> list[tuple[str, str]]:
+def list_settings(
+    request: PlanTasks, plan: TaskPlan, reading: ListReport, servers: Sequence[str] = ()
+) -> list[tuple[str, str]]:
     """Return the label and the description of each setting that applies to this plan."""
     agents = plan.agents or (TaskAgent(request.agent, arguments=request.arguments or (), mode=request.mode),)
     settings = [("Agent", describe_agents(agents, request.shared_with))]
+    if servers:
+        settings.insert(0, ("Machine", _describe_machine(request, plan, servers)))
     if plan.base:
         settings.append(("Base", plan.base))
     if request.source:
@@ -115,6 +123,13 @@ def list_settings(request: PlanTasks, plan: TaskPlan, reading: ListReport) -> li
     if request.tries:
         settings.append(("Tries", _describe_tries(request.tries)))
     return [*settings, ("Mode", describe_modes(agents))]
+
+
+def _describe_machine(request: PlanTasks, plan: TaskPlan, servers: Sequence[str]) -> str:
+    if request.machine:
+        return f"{request.machine}, in {plan.tasks[0].project}" if plan.tasks else request.machine
+    other = servers[0] if len(servers) == 1 else "another"
+    return f"this one; press {key_label_for('machines', KeyContext.PLAN)} for {other}"
 
 
 def _describe_run(run: str, task_count: int) -> list[tuple[str, str]]:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
 from sot_tui.engine.client import CountTrials
+from sot_tui.screens.planned.settling import find_place
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
@@ -24,14 +25,19 @@ class OpenPlan(Protocol):
 
 async def follow_trials(machine: MachineState, dialog: OpenPlan) -> None:
     """Begin the check of the base, and then preview again whenever a trial ends. It runs until it is cancelled."""
-    has_begun = False
+    begun_on = None
     is_outdated = True
     while True:
         shown = dialog.plan
-        if shown.base and (is_outdated or await _has_trial_ended(machine, shown)):
+        is_outdated |= begun_on != dialog.request.machine
+        if shown.base and (
+            is_outdated or await _has_trial_ended(find_place(machine, dialog.request, shown).machine, shown)
+        ):
             request = dialog.request
-            plan = await machine.client.run_command(replace(request, preview=True, try_base=not has_begun))
-            has_begun = True
+            plan = await machine.client.run_command(
+                replace(request, preview=True, try_base=begun_on != request.machine)
+            )
+            begun_on = request.machine
             # A correction that the user has made meanwhile must not be undone.
             is_outdated = dialog.request is not request or dialog.plan is not shown
             if plan.succeeded and not is_outdated:

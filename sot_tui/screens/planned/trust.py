@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenShell, StopAgentTerminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.planned.values import TRUST
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import PlanTasks
     from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import MachineState
 
 _POLLS = 30
 _POLL_SECS = 1.0
@@ -30,7 +32,7 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
     If a question cannot be answered here, or the agent does not start, a terminal is left open for the user and its id
     is returned. Otherwise the result is "".
     """
-    machine = screen.machine_state
+    machine = _find_machine(screen, request)
     start = CreateRow("", project, agent or request.agent, size=request.size)
     if start.agent == request.agent:
         start = replace(start, account=request.account, arguments=request.arguments or ())
@@ -49,7 +51,12 @@ async def ask_for_trust(screen: BaseScreen[Any], request: PlanTasks, project: st
         machine.show_error(result.message)
         return ""
     machine.show_success(f"{advice}, then press {key_label_for('new_agent')}: your tasks are kept in the form")
-    return make_terminal_agent_id(result.row)
+    terminal = make_terminal_agent_id(result.row)
+    return prefix_key_with_machine(request.machine, terminal)
+
+
+def _find_machine(screen: BaseScreen[Any], request: PlanTasks) -> MachineState:
+    return screen.dashboard.machines[request.machine] if request.machine else screen.machine_state
 
 
 async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: str, agent_id: str) -> bool:
@@ -58,12 +65,12 @@ async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: s
     Returns True if the terminal is no longer needed: the project is trusted, the agent has ended, or the user has gone
     back. Returns False if the user must go on in that terminal, because an answer failed or the polls ran out.
     """
-    machine = screen.machine_state
+    machine = _find_machine(screen, request)
     for _ in range(_POLLS):
         await asyncio.sleep(_POLL_SECS)
         line = machine.find_agent_list_entry(agent_id)
         if line is None or line.state is not State.BLOCKED:
-            plan = await machine.client.run_command(replace(request, preview=True))
+            plan = await screen.machine_state.client.run_command(replace(request, preview=True))
             is_trusted = not any(warning.topic == TRUST and warning.agent in {"", agent} for warning in plan.warnings)
             if (line and line.agent.end_reason) or not screen.is_open or is_trusted:
                 return True

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.agents.transcripts import text_search
 from sot_tui.base import clock, options
-from sot_tui.base.errors import ExitCode
+from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history import finished, search
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
+from sot_tui.wire.machines import stored
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,7 +28,7 @@ Examples:
 Usage: sot-tui finished [--today] [--json]
 
 Shows what was asked and answered, how long it took, which files changed and whether they were merged.
-In the dashboard, press W.
+It covers this machine only. In the dashboard, W shows all your machines.
 """
 
 
@@ -35,7 +37,8 @@ def main(argv: list[str]) -> int:
     args = options.parse_args(argv, USAGE)
     if args.error_including_stray_arguments:
         return report_usage_error(USAGE, f"sot-tui finished: {args.error_including_stray_arguments}")
-    archive = TranscriptArchive(get_current_comm_home(), os.environ)
+    home = get_current_comm_home()
+    archive = TranscriptArchive(home, os.environ)
     groups = finished.list_finished_turns(archive, only_today=args.has_option("--today"))
     if args.has_option("--json"):
         print_json({"turns": [_turn_as_json(group, turn) for group in groups for turn in group.turns]})
@@ -49,6 +52,11 @@ def main(argv: list[str]) -> int:
     note = archive.describe_skipped_files()
     if note:
         print_stderr(note)
+    with suppress(SotError):  # `list` and `doctor` report a damaged list of machines
+        for machine in stored.list_machines(home, os.environ):
+            print_stderr(
+                f"note: the work on {machine.name} is not shown; for that: sot-tui --on {machine.name} finished"
+            )
     return ExitCode.OK
 
 

@@ -3,7 +3,8 @@
 Most subcommands run on HOST, without a terminal, and this process sanitizes their output.
 
 The subcommands in `RUN_HERE` run locally and send requests to HOST's daemon instead. This works even if the SSH key is
-limited to a forced command. Each request names the machine that sent it, and is applied at most once.
+limited to a forced command. Each request names the machine that sent it, and is applied at most once. `merge` runs
+in part here, and in part there.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 
-RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn"})
+RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn", "away", "merge"})
 """The subcommands whose `main` takes the machine as its second argument."""
 _CHUNK = 1 << 16
 
@@ -40,8 +41,8 @@ def resolve_machine(host: str) -> stored.RemoteMachine:
     return stored.find_machine(added, host) or stored.parse_machine(host)
 
 
-def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str]) -> int:
-    """Run sot-tui with these arguments on a machine, and return its exit code."""
+def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder: str = "") -> int:
+    """Run sot-tui with these arguments on a machine, by default in its home folder, and return its exit code."""
     import subprocess  # noqa: PLC0415  (slow to import)
 
     home = get_current_comm_home()
@@ -52,7 +53,7 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str]) -> int
     is_merge = args[0] == "merge"
     if is_merge:  # its plan names only branches and folders, which this machine may have too
         write_stdout(f"On {machine.name}:\n")
-    command = ssh.build_remote_command(machine, args, from_terminal=is_merge and os.isatty(0))
+    command = ssh.build_remote_command(machine, args, from_terminal=is_merge and os.isatty(0), folder=folder)
     argv = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0))
     pipe = subprocess.PIPE
     with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:

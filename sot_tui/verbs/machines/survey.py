@@ -43,7 +43,9 @@ class MultiMachineQuery:
         on: stored.RemoteMachine | None = None,
         *,
         local_only: bool = False,
+        why_not_user: Callable[[], str] = lambda: "this connection only reads",
     ) -> None:
+        self._why_not_user = why_not_user
         self._home = home
         self._ask = ask
         self._on = on
@@ -100,7 +102,9 @@ class MultiMachineQuery:
 
         login_secs = LOGIN_SECS if self._on else SURVEY_LOGIN_SECS
         try:
-            with RemoteDaemonConnection(self._home, os.environ, machine, login_secs=login_secs) as session:
+            with RemoteDaemonConnection(
+                self._home, os.environ, machine, self._why_not_user, login_secs=login_secs
+            ) as session:
                 version = session.connect().version
                 self._replies[machine] = MachineReply(machine, self._ask(session), version)
         except SotError as error:

@@ -11,11 +11,12 @@ from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_stderr
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 
 def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = False) -> AgentView:
@@ -31,11 +32,16 @@ def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[AgentV
     return agent_names.find_matching_agents(fleet, fleet_snapshot.read_user_given_agent_names(home), name)
 
 
-def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[str]) -> int | None:
+def run_on_agents_machine(
+    home: CommHome,
+    command: list[str],
+    names: Sequence[str],
+    run: Callable[[RemoteMachine, list[str]], int] | None = None,
+) -> int | None:
     """Run `command` on a remote machine if the agent `names` have the form `NAME@machine`, and return its exit code.
 
     Returns None if the agents should be looked up on this machine. Raises UsageError if the agents are on different
-    machines.
+    machines. `run` takes the place of simply running the command there.
     """
     qualified = [name for name in names if "@" in name[1:]]
     if qualified and os.path.lexists(home.registry_path):
@@ -53,7 +59,7 @@ def run_on_agents_machine(home: CommHome, command: list[str], names: Sequence[st
         raise UsageError("these agents run on different machines; name those of one machine at a time")
     plain_names = {word: name for word, (name, _) in split.items()}
     plain_command = [plain_names.get(word, word) for word in command]
-    return on_machine.run_on_remote_machine(machine, plain_command) if machine else None
+    return (run or on_machine.run_on_remote_machine)(machine, plain_command) if machine else None
 
 
 def require_local_agent_folder(agent: AgentView) -> str:

@@ -16,7 +16,6 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity, spawning, user_check
 from sot_tui.caller.terminal_control import despawning
-from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.checks.current import get_current_check
@@ -29,8 +28,8 @@ from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
-from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
+from sot_tui.servers.outcomes import list_servers_with_open_tasks
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
@@ -38,6 +37,7 @@ from sot_tui.verbs.shared.console import print_result, print_stderr, report_fail
 from sot_tui.verbs.worktree import combined_request, pull_request
 from sot_tui.verbs.worktree.asking import return_to_review, send_back_in_order, send_task_to_agent
 from sot_tui.verbs.worktree.landing_notice import showing_as_landing
+from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells, read_fleet_or_raise
 from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
 from sot_tui.verbs.worktree.merge_undo import UndoCommand
 from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, find_usage_error
@@ -55,9 +55,8 @@ from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
-    from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
 Examples:
@@ -67,6 +66,7 @@ Examples:
   sot-tui merge --passed                       land all work in this project that passed its check
   sot-tui merge --passed --together            send it as one pull request instead
   sot-tui merge api/login@atlas                merge an agent on the machine atlas
+  sot-tui --on atlas merge --passed            land here what has passed in this project's copy on atlas
   sot-tui merge --undo                         take back the last landing in this project
 
 Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
@@ -83,7 +83,7 @@ Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr]
   --draft        open it as a draft
   --force-with-lease    agree to replace the agent's own commits on the remote, after a rebase
   --on-github    merge the pull request there, or enable auto-merge; a draft is only marked as ready
-  --into         merge into this branch instead of the base
+  --into         merge into this branch instead of the base; for a project that was sent to a server, it may be new
   --commit       first commit what the agent left uncommitted; --commit-message also gives the message
   --keep         keep the agent, its worktree and its branch
   --no-check     skip the command in `git config sot-tui.check`
@@ -113,14 +113,16 @@ _STDIN = 0
 _STDOUT = 1
 
 
-def main(argv: list[str]) -> int:
+def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     mistake = args.error or find_usage_error(args)
     if mistake:
         return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
     home = get_current_comm_home()
-    code = agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals)
+    if on:
+        return _merge_on_machine(on, ["merge", *argv])
+    code = agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals, _merge_on_machine)
     if code is not None:
         return code
     caller = identify_caller(home, needs_address=False)
@@ -133,6 +135,13 @@ def main(argv: list[str]) -> int:
         return report_failure(f"{_PREFIX} {error.message}. {NO_AGENT_HINT}")
     except SotError as error:
         return report_failure(f"{_PREFIX} {error.message}")
+
+
+def _merge_on_machine(machine: RemoteMachine, command: list[str]) -> int:
+    from sot_tui.verbs.machines.server_merge import merge_on_machine  # noqa: PLC0415  (most users have no other machine)
+
+    _, *argv = command
+    return merge_on_machine(machine, argv, options.parse_args(argv, USAGE), merge_here=main)
 
 
 class _MergeCommand:
@@ -150,7 +159,7 @@ class _MergeCommand:
         # from the environment, so that the project's check and git's hooks do not inherit it.
         has_remote_terminal = bool(os.environ.pop(TERMINAL_VARIABLE, ""))
         self._can_ask = has_remote_terminal or os.isatty(_STDIN)
-        self._fleet = _read_fleet_or_raise(home, is_brief=False)
+        self._fleet = read_fleet_or_raise(home, is_brief=False)
         self._fetcher = UpstreamFetcher()
         self._committing: set[str] = set()
         """The agents whose uncommitted files are committed first."""
@@ -161,7 +170,7 @@ class _MergeCommand:
         self._output_forwarder = CommandOutputForwarder()
         self._context = MergeContext(
             home,
-            self._list_running_agents_and_shells,
+            partial(list_running_agents_and_shells, home),
             self._stop_agent,
             self._output_forwarder.print_complete_lines,
             requester=_describe_requester(home, caller),
@@ -361,6 +370,8 @@ class _MergeCommand:
             noun = "tasks" if len(unfinished) > 1 else "task"
             print_stderr(f"{_PREFIX} left out {len(unfinished)} {noun} whose check has not ended")
         self._warn_of_lost_folders(common)
+        for machine in list_servers_with_open_tasks(common):
+            print_stderr(f"{_PREFIX} left out the tasks on {machine}; for those: sot-tui --on {machine} merge --passed")
         agents = list_passed_tasks(self._fleet, common, now)
         if not agents and (move := describe_move(os.environ, identity.get_working_folder())):
             raise RefusedError(f"{move.sentence}. {move.advice}")
@@ -506,12 +517,6 @@ class _MergeCommand:
         answer = os.fsdecode(os.read(_STDIN, _MAX_ANSWER_BYTES))
         return bool(user_input.parse_bool(answer))
 
-    def _list_running_agents_and_shells(self) -> list[AgentOrShellInFolder]:
-        fleet = _read_fleet_or_raise(self._home, is_brief=True)
-        return occupants.list_agent_folders_and_activity(
-            fleet, self._home.clock.now(), labels.get_display_names_by_key(fleet)
-        )
-
     def _stop_agent(self, row: str) -> None:
         ended = despawning.despawn_agent(self._home, os.environ, self._caller, row)
         if isinstance(ended, spawning.TerminalCommandFailure):
@@ -556,17 +561,3 @@ def _describe_requester(home: CommHome, caller: identity.SessionIdentity) -> str
         name = f"@{caller.name}" if caller.name else "an agent or script"
         return f"{name} (pid {pid}: {reason})"
     return f"the user (pid {pid})"
-
-
-def _read_fleet_or_raise(home: CommHome, *, is_brief: bool) -> Fleet:
-    snapshot = registry.read_registry(home)
-    if isinstance(snapshot, registry.RegistryReadFailed):
-        raise RefusedError(
-            "The address book could not be read, so it is not known who is working. `sot-tui doctor` says why"
-        )
-    fleet = read_fleet(home, os.environ, snapshot, is_brief=is_brief, waits=True)
-    if fleet.are_terminals_unknown:
-        raise RefusedError(
-            "The background service does not answer, so it is not known who is working. `sot-tui doctor` says why"
-        )
-    return fleet

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from functools import partial
 
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.git.landing import RESUMES_LABEL
@@ -12,19 +13,20 @@ from sot_tui.caller import identity
 from sot_tui.fleet.reading.current import update_engine
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.pulls.cache import PullRequestCache
+from sot_tui.servers.undoing import undo_landing
+from sot_tui.verbs.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.verbs.worktree.asking import find_engine_for_user
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
-from sot_tui.work.merges import undo
+from sot_tui.work.merges import offering, undo
 from sot_tui.work.pulls.combined import following
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from sot_tui.base import options
     from sot_tui.fleet.values import Fleet
-    from sot_tui.pulls.values import CombinedRequest
     from sot_tui.wire.local_engine import LocalEngineClient
     from sot_tui.work.merges.context import MergeContext
 
@@ -55,13 +57,18 @@ class UndoCommand:
             agent = agent_lookup.resolve_agent(self._home, self._fleet, self._args.positionals[0])
             combined = PullRequestCache(self._home, os.environ).read().find_combined_request(agent.work_folder)
             if combined:
-                return self._withdraw(combined)
+                title, facts = following.describe_withdrawal(combined)
+                return self._withdraw(title, facts, lambda: following.withdraw_request(self._context, combined).summary)
             agent_folder = os.path.realpath(agent_lookup.require_local_agent_folder(agent))
             if os.path.isdir(agent_folder):
                 folder = agent_folder
             else:  # the merge has removed its worktree
                 _, repository = locate_removed_worktree(agent_folder)
                 folder = repository or folder
+        if offer := offering.find_offer(folder):
+            return self._withdraw(
+                *offering.describe_withdrawal(offer), partial(offering.withdraw_offer, self._context, offer)
+            )
         plan = undo.plan_undo(self._home, folder, self._context.list_occupants())
         # The trailing slashes let the agent's folder match a landed worktree or any folder inside it.
         landed_folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
@@ -85,7 +92,7 @@ class UndoCommand:
         if engine and resumes_agent:
             text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
         else:
-            result = undo.execute_undo(self._context, plan)
+            result = undo_landing(self._context, plan, partial(explain_why_caller_is_not_user, self._home))
             if not result.ok:
                 raise RefusedError(result.message)
             text = result.message
@@ -93,14 +100,14 @@ class UndoCommand:
         print_result(sanitize_line(text))
         return ExitCode.OK
 
-    def _withdraw(self, request: CombinedRequest) -> int:
-        title, facts = following.describe_withdrawal(request)
-        print_plan(title, facts)
+    def _withdraw(self, title: str, facts: Iterable[tuple[str, str]], withdraw: Callable[[], str]) -> int:
+        print_plan(title, list(facts))
         if self._args.has_option("--dry-run"):
             return ExitCode.OK
         if not self._confirm(title):
             raise RefusedError("Cancelled. Nothing was withdrawn")
-        print_result(sanitize_line(following.withdraw_request(self._context, request).summary))
+        print_result(sanitize_line(withdraw()))
+        update_engine(self._home, os.environ)
         return ExitCode.OK
 
 

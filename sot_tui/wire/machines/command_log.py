@@ -24,6 +24,10 @@ _COMMAND_NOUNS = {
     "answer_dialog": "answer",
     "send_prompt": "prompt",
     "create_row": "new agent",
+    "plan_tasks": "plan",
+    "create_copy": "project",
+    "receive_branch": "branch",
+    "save_secrets": "secrets",
 }
 
 

@@ -58,6 +58,7 @@ class RemoteDaemonConnection:
         *,
         login_secs: float | None = LOGIN_SECS,
         serve_command: tuple[str, ...] = ssh.SERVE,
+        response_secs: float = RESPONSE_SECS,
     ) -> None:
         """Set up the session without connecting. With `login_secs=None`, ssh may ask the user for a password.
 
@@ -68,6 +69,7 @@ class RemoteDaemonConnection:
         self._environ = environ
         self._why_not_user = why_not_user
         self._login_secs = login_secs
+        self._response_secs = response_secs
         self.machine = machine
         self._serve_command = serve_command
         self.daemon = handshake.RemoteDaemonInfo(version="", host="", session="")
@@ -117,7 +119,7 @@ class RemoteDaemonConnection:
     def send_request(self, op: str, **payload: object) -> dict[str, Any]:
         """Send a request and return the response's payload."""
         self.connect()
-        response = wire.DaemonResponse(self._send_and_read_response(op, payload, RESPONSE_SECS))
+        response = wire.DaemonResponse(self._send_and_read_response(op, payload, self._response_secs))
         if response.is_unknown_op or response.error_code in versions.UNKNOWN_COMMAND_CODES:
             raise RequestRefused(handshake.describe_missing_feature(self.machine, self.daemon))
         if response.error_message:

@@ -125,11 +125,16 @@ def quote_for_login_shell(word: str) -> str:
     return "'" + re.sub(r"['\\!]", lambda match: f"'\\{match[0]}'", word) + "'"
 
 
-def build_remote_command(machine: RemoteMachine, args: Sequence[str], *, from_terminal: bool = False) -> str:
+def build_remote_command(
+    machine: RemoteMachine, args: Sequence[str], *, from_terminal: bool = False, folder: str = ""
+) -> str:
     """Return the shell command that finds sot-tui on a machine and runs it with these arguments."""
     program = machine.program if is_safe_program_path(machine.program) else "/nonexistent"
     variables = ("env", f"{TERMINAL_VARIABLE}=1") if from_terminal else ()
-    return " ".join(map(quote_for_login_shell, (*variables, "sh", "-c", _FIND_AND_RUN, "sh", program, *args)))
+    entering = ("sh", "-c", 'cd "$1" && shift && exec "$@"', "sh", folder) if folder else ()
+    return " ".join(
+        map(quote_for_login_shell, (*entering, *variables, "sh", "-c", _FIND_AND_RUN, "sh", program, *args))
+    )
 
 
 def build_ssh_command(

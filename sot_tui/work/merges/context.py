@@ -75,6 +75,8 @@ class MergeResult(NamedTuple):
     """The branch that the task builds on, if the task stayed only because that branch did not land."""
     request_branch: str = ""
     """The branch of the combined pull request that the work was pushed to."""
+    is_offered: bool = False
+    """The work is in a server's copy, and lands once the project's own machine has fetched `commit`."""
 
 
 class MergeStoppedError(RefusedError):

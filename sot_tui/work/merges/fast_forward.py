@@ -55,23 +55,29 @@ def find_interrupted_fast_forward(top: str, git_folder: str) -> tuple[str, str] 
 
 
 def fast_forward_checked_out_branch(
-    top: str, branch: str, old: str, new: str, source: str, changes: Sequence[inspection.ChangedPath]
+    top: str,
+    branch: str,
+    old: str,
+    new: str,
+    source: str,
+    changes: Sequence[inspection.ChangedPath],
+    git_options: Sequence[str] = (),
 ) -> None:
     """Fast-forward a checkout's branch from `old` to `new`. Raises RefusedError or OSError on failure.
 
     The paths that `changes` lists must have no local edits. Git's signature check and the branch's merge options are
     turned off, because they were already applied when `new` was built.
     """
-    settings = ("-c", f"branch.{branch}.mergeOptions=", "-c", "pull.twohead=recursive")
+    settings = (*git_options, "-c", f"branch.{branch}.mergeOptions=", "-c", "pull.twohead=recursive")
     options = ("--ff-only", "--no-squash", "--no-autostash", "--no-overwrite-ignore", "--no-verify-signatures")
     # A fast-forward leaves no trace of its source other than the reflog.
     _move_branch(top, branch, (old, new), changes, (*settings, "merge", "--quiet", *options, new), f"merge {source}")
 
 
-def rewind_branch(top: str, branch: str, old: str, new: str) -> None:
-    """Move a checkout's branch back from `old` to `new`, keeping local edits. Raises RefusedError or OSError."""
+def rewind_branch(top: str, branch: str, old: str, new: str, action: str = "undo merge") -> None:
+    """Move a checkout's branch from `old` to any other commit, keeping local edits. Raises RefusedError or OSError."""
     args = ("checkout", "--quiet", "--no-overwrite-ignore", "--no-recurse-submodules", "-B", branch, new, "--")
-    _move_branch(top, branch, (old, new), inspection.list_changed_paths(top, old, new), args, "undo merge")
+    _move_branch(top, branch, (old, new), inspection.list_changed_paths(top, old, new), args, action)
 
 
 def _move_branch(

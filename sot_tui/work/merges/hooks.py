@@ -12,7 +12,7 @@ import shlex
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git
+from sot_tui.work import git, project
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -49,6 +49,13 @@ class GitHook(NamedTuple):
 def list_configured_hook_names(config: Mapping[str, str]) -> list[str]:
     """Return the names under which git's config defines hooks, for any event."""
     return [match[1] for match in map(_CONFIGURED_HOOK.fullmatch, config) if match]
+
+
+def list_options_without_hooks(folder: str) -> list[str]:
+    """Return the options with which git runs no hook in a repository, whether that is a file or a setting."""
+    names = list_configured_hook_names(dict(project.read_git_config(folder)))
+    settings = ("core.hooksPath=/dev/null", *(f"hook.{name}.enabled=false" for name in names))
+    return [word for setting in settings for word in ("-c", setting)]
 
 
 def _find_configured_hooks(checkout: str, config: Mapping[str, str], event: str) -> list[GitHook]:

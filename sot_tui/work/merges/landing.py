@@ -15,7 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.merges import locking, moving, order, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merges import locking, moving, offering, order, plan as plans, steps, uncommitted, wording
 from sot_tui.work.merges.blame import FailingTargetError, LandingChecks
 from sot_tui.work.merges.build import BuiltMergeCommit
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
@@ -142,19 +142,7 @@ class _Landing:
                 old, chain = self._build_until_current(builds)
                 if chain:
                     self._report_staying_tasks()
-                    moving.move_target(context, chain, old)
-                    self._record_outcomes(chain, old)
-                    self._forget_returns(chain)
-                results = {task.position: self._announce(task, old, chain[-1].built.commit) for task in chain}
-                to_clean_up = [] if first.is_in_place else chain
-                for position, plan, options, *_ in to_clean_up:
-                    removal = steps.clean_up_after_merge(context, plan, options, chain[-1].built.commit)
-                    message = ". ".join(filter(None, (results[position].message, removal)))
-                    results[position] = results[position]._replace(message=message)
-                unpushed = self._describe_unpushed_commits(old, chain[-1].built.commit) if chain else ""
-                if unpushed:
-                    last = results[chain[-1].position]
-                    results[chain[-1].position] = last._replace(message=f"{last.message}. {unpushed}")
+                    results = self._offer(chain, old) or self._move_and_clean_up(chain, old)
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         for position, failure in self._failures.items():
@@ -189,19 +177,41 @@ class _Landing:
             self._fail_the_rest(error)
         return [results.get(position) or self._failures[position] for position in range(len(self._tasks))]
 
+    def _offer(self, chain: list[BuiltTask], old: str) -> dict[int, MergeResult]:
+        """In a server's copy, keep the result for the project's own machine. Elsewhere do nothing, and return {}."""
+        home = self._first.home_machine
+        if home is None or self._first.is_in_place or not any(task.changes_target for task in chain):
+            return {}
+        return dict.fromkeys((task.position for task in chain), offering.offer_chain(self._context, chain, old, home))
+
+    def _move_and_clean_up(self, chain: list[BuiltTask], old: str) -> dict[int, MergeResult]:
+        new = chain[-1].built.commit
+        moving.move_target(self._context, chain, old)
+        self._record_outcomes(chain, old)
+        self._forget_returns(chain)
+        results = {task.position: self._announce(task, old, new) for task in chain}
+        to_clean_up = [] if self._first.is_in_place else chain
+        for position, plan, options, *_ in to_clean_up:
+            removal = steps.clean_up_after_merge(self._context, plan, options, new)
+            message = ". ".join(filter(None, (results[position].message, removal)))
+            results[position] = results[position]._replace(message=message)
+        if unpushed := self._describe_unpushed_commits(old, new):
+            last = results[chain[-1].position]
+            results[chain[-1].position] = last._replace(message=f"{last.message}. {unpushed}")
+        return results
+
     def _record_outcomes(self, chain: list[BuiltTask], old: str) -> None:
         new = chain[-1].built.commit
         for task in chain:
             plan = task.plan
             if not plan.is_main_checkout and (task.has_own_work or task.is_cleared):
-                commits = tuple(commit.id for commit in plan.commits.own[-landed.MAX_COMPARED_COMMITS :])
                 landing = recording.Landing(
                     target=plan.target,
                     result=new,
                     has_moved_target=new != old,
                     has_work=task.has_own_work,
                     title=task.options.subject,
-                    commits=commits,
+                    commits=task.own_commits,
                 )
                 with suppress(SotError, OSError):  # the landing stands, and git tells of it when it is next asked
                     recording.record_landing(plan.source.path, landing)

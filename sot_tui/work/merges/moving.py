@@ -15,7 +15,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, worktrees
-from sot_tui.work.branches import base_branch, stacked
+from sot_tui.work.branches import base_branch, landed, stacked
 from sot_tui.work.merges import (
     dry_run,
     fast_forward,
@@ -54,6 +54,10 @@ class BuiltTask(NamedTuple):
     def changes_target(self) -> bool:
         return self.built.commit != self.plan.onto
 
+    @property
+    def own_commits(self) -> tuple[str, ...]:
+        return tuple(commit.id for commit in self.plan.commits.own[-landed.MAX_COMPARED_COMMITS :])
+
 
 def inspect_target(
     context: MergeContext, chain: Sequence[BuiltTask], old: str
@@ -79,15 +83,7 @@ def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> 
     moved = [task for task in chain if task.changes_target]
     folder, changes = inspect_target(context, chain, old) if moved else ("", ())
     context.begin_stage(MergeStage.LANDING)
-    # The records are written first, so that a retry after a crash can tell whether the target moved.
-    if moved and not plan.is_in_place:
-        repo = git.find_repository(top)
-        idle = [task for task in chain if not task.changes_target and (task.has_own_work or task.is_cleared)]
-        landing = [*idle, *moved]  # an undo goes by the last record, which must be the one that made `new`
-        start = moved[0].plan.commits.start
-        merges = [_build_record(context, repo, task, old, new)._replace(start=start) for task in landing]
-        records.add_merge_records(context.home, plan.common, merges)
-    stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
+    record_merges(context, chain, old)
     if not moved:
         return
     names = worktrees.join_names_with_limit([task.plan.source.branch for task in moved], 3)
@@ -99,6 +95,22 @@ def move_target(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> 
         git.read_output(top, "update-ref", "-m", f"merge {names}", git.to_full_ref_name(plan.target), new, old)
     if folder and (plan.is_in_place or any(task.options.method == plans.SQUASH for task in moved)):
         _run_post_commit_hook(context, plan, folder)
+
+
+def record_merges(context: MergeContext, chain: Sequence[BuiltTask], old: str) -> None:
+    """Record a landing before its target moves, so that a retry after a crash can tell whether it did."""
+    plan = chain[-1].plan
+    top = plan.source.path
+    moved = [task for task in chain if task.changes_target]
+    if moved and not plan.is_in_place:
+        repo = git.find_repository(top)
+        idle = [task for task in chain if not task.changes_target and (task.has_own_work or task.is_cleared)]
+        landing = [*idle, *moved]  # an undo goes by the last record, which must be the one that made the result
+        start = moved[0].plan.commits.start
+        new = chain[-1].built.commit
+        merges = [_build_record(context, repo, task, old, new)._replace(start=start) for task in landing]
+        records.add_merge_records(context.home, plan.common, merges)
+    stacked.record_landings(top, {commit: task.built.commit for task in chain for commit in task.replaced})
 
 
 def _build_record(

@@ -110,6 +110,8 @@ class MergePlan(NamedTuple):
     clearance: Clearance = Clearance()
     stray_work: tuple[str, ...] = ()
     """What the agent has left where the merge does not take it, such as `2 commits on try-redis`."""
+    home_machine: str | None = None
+    """In a server's copy, the machine whose branch is the real target."""
 
     @property
     def is_in_place(self) -> bool:

@@ -13,7 +13,7 @@ from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.pulls.status_text import describe_pull_request_status
-from sot_tui.work import checkout, git, project, worktree_journal, worktree_state, worktrees
+from sot_tui.work import checkout, copies, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import stacked
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.decisions.guard import read_clearance
@@ -326,6 +326,7 @@ def plan_merge_of_committed_work(
         interrupted=target_checkout.interrupted,
         work_tree=work_tree,
         for_request=for_request,
+        home_machine=copies.find_home_of_branch(work_tree.common, target),
     )
 
 

@@ -54,6 +54,8 @@ class MergeRecord(NamedTuple):
     """The commit on which the landing was built. It is newer than `old` if the target was behind its upstream."""
     turn: TurnMark | None = None
     """The last turn before the merge. None if its agent had no terminal of ours, or no engine ran."""
+    machine: str | None = None
+    """The server from which the work was fetched. Its branches and worktrees were there, so `branch` is empty."""
 
 
 _PARSE = stored_as(tuple[MergeRecord, ...], "merges")

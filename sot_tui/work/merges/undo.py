@@ -13,7 +13,7 @@ from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.landing import RESUME_HINT
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, new_worktree, remove_worktree, worktrees
+from sot_tui.work import copies, git, new_worktree, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch
 from sot_tui.work.branches.refs import find_present_name, is_ancestor
 from sot_tui.work.merges import fast_forward, inspection, locking, plan as plans, records, target as targets
@@ -47,6 +47,8 @@ class UndoPlan(NamedTuple):
     interrupted: bool
     removed: tuple[records.MergeRecord, ...]
     """The merges whose branches are restored."""
+    is_for_home: bool = False
+    """This is a server's copy, and the project's own machine asks, which undoes the landing too."""
 
     @property
     def record(self) -> records.MergeRecord:
@@ -54,11 +56,15 @@ class UndoPlan(NamedTuple):
 
     @property
     def subject(self) -> str:
+        if self.record.machine:
+            return f"the work from {self.record.machine}"
         count = sum(record.method != records.CLEAN_UP for record in self.landing)
         return f"{count} tasks" if count > 1 else self.record.branch
 
 
-def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder]) -> UndoPlan:
+def plan_undo(
+    home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellInFolder], *, is_for_home: bool = False
+) -> UndoPlan:
     """Plan to undo the last landing that its target branch still contains. Raises SotError if there is none.
 
     `folder` is any checkout of the repository.
@@ -76,8 +82,10 @@ def plan_undo(home: CommHome, folder: str, all_occupants: Sequence[AgentOrShellI
         landing = {item.branch: item for item in merges if (item.target, item.old, item.new) == step}.values()
         changes = inspection.list_changed_paths(top, record.new, record.old)
         state = targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
-        removed = tuple(item for item in landing if not plans.read_branch_tip(top, item.branch))
-        plan = UndoPlan(repo, common, tuple(landing), state.blocker, state.folder, state.interrupted, removed)
+        removed = tuple(item for item in landing if item.branch and not plans.read_branch_tip(top, item.branch))
+        plan = UndoPlan(
+            repo, common, tuple(landing), state.blocker, state.folder, state.interrupted, removed, is_for_home
+        )
         return plan._replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
@@ -108,6 +116,9 @@ def _find_reason_merge_cannot_be_undone(plan: UndoPlan) -> str:
     repo = plan.repo
     record = plan.record
     top = plan.repo.main.path
+    home_machine = copies.find_home_of_branch(plan.common, record.target)
+    if home_machine and not plan.is_for_home:
+        return f"{plan.subject} has landed on {home_machine}. Undo it there"
     # `-m 1` suits plain commits too. The landing's own commits are those on the target's first-parent line.
     commits = f"{(record.start or record.old)[:12]}..{record.new[:12]}"
     advice = f"To take it back with new commits, run on {record.target}: git revert -m 1 --first-parent {commits}"
@@ -148,6 +159,7 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
         ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
         ("Restores", restored if plan.removed else ""),
+        ("Restores", f"Its tasks, on {record.machine}" if record.machine else ""),
         ("", RESUME_HINT if folders else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
     ]
@@ -160,10 +172,10 @@ def execute_undo(context: MergeContext, shown: UndoPlan) -> MergeResult:
     top = shown.repo.main.path
     try:
         with locking.lock_repository(context, shown.common, shown.target_folder):
-            plan = plan_undo(context.home, top, context.list_occupants())
+            plan = plan_undo(context.home, top, context.list_occupants(), is_for_home=shown.is_for_home)
             if plan.interrupted and not plan.blocker:
                 fast_forward.undo_interrupted_fast_forward(plan.target_folder)
-                plan = plan_undo(context.home, top, context.list_occupants())
+                plan = plan_undo(context.home, top, context.list_occupants(), is_for_home=shown.is_for_home)
             blocker = "The last merge is another one now. Look again" if plan.record != record else plan.blocker
             if blocker:
                 result = MergeResult(ok=False, message=blocker, failure=MergeFailureReason.BLOCKED)
@@ -195,6 +207,14 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
             top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
         )
     message = f"Undid the {record.method} of {plan.subject}: {record.target} is at {record.old[:12]} again"
+    notes = [] if record.machine else _restore_tasks(plan)
+    return MergeResult(ok=True, message=". ".join((message, *notes)), commit=record.old, previous_commit=record.new)
+
+
+def _restore_tasks(plan: UndoPlan) -> list[str]:
+    """Restore the worktrees and records of an undone landing, and return what the user should know of that."""
+    record = plan.record
+    top = plan.repo.main.path
     folders = [item for item in plan.removed if _lacks_worktree(item)]
     notes = dict[str, None]()
     for item in plan.landing:
@@ -223,8 +243,7 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
         notes[f"{restored} are back. {RESUME_HINT}"] = None
     elif plan.removed:
         notes["Their branches are back" if len(plan.landing) > 1 else "Its branch is back"] = None
-    message = ". ".join((message, *notes))
-    return MergeResult(ok=True, message=message, commit=record.old, previous_commit=record.new)
+    return list(notes)
 
 
 def _restore_followers(record: records.MergeRecord) -> None:

@@ -341,16 +341,25 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
             conflicts if plan.commit_subjects else "",
             FactRole.NO_CONFLICTS if plan.result.tree else FactRole.CONFLICTS,
         ),
+        PlanFact("Lands on", _describe_home(plan)),
         PlanFact("Upstream", describe_upstream(plan), FactRole.SUMMARIZED),
         PlanFact("Pulls", pulls if plan.commits.start != plan.onto else ""),
         PlanFact("Hooks", ", ".join(hooks)),
         PlanFact("Skips", "; ".join(_list_skipped_steps(plan, options))),
         PlanFact(
             "Updates",
-            describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted),
+            "" if plan.home_machine else describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted),
             FactRole.NOTABLE if plan.interrupted else FactRole.ROUTINE,
         ),
     ]
+
+
+def _describe_home(plan: MergePlan) -> str:
+    if plan.home_machine is None:
+        return ""
+    return (
+        f"{plan.target} of {plan.home_machine}, once you have seen there what arrives. Nothing is removed before that"
+    )
 
 
 def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:

@@ -58,7 +58,7 @@ def locate_worktree(records: TaskRecords, record: TaskRecord) -> Whereabouts:
 def judge_task(records: TaskRecords, record: TaskRecord) -> TaskRecord:
     """Return an open or rejected task's record, after asking git whether it was merged. Raises SotError or OSError."""
     whereabouts = locate_worktree(records, record)
-    if record.outcome not in {Outcome.OPEN, Outcome.REJECTED}:
+    if record.machine or record.outcome not in {Outcome.OPEN, Outcome.REJECTED}:
         return record
     arrival = WorkArrival(records.common, record)
     if whereabouts is Whereabouts.PRESENT and (arrival.holds_recorded_work() or arrival.holds_own_branch()):

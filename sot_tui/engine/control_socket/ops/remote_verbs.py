@@ -41,7 +41,8 @@ async def get_agent_turn_status(context: OpContext, request: OpRequest) -> OpRep
     )
     handle = agent.address if agent.is_registered else None
     checked = turn_progress.include_check(progress, fleet, agent, context.client.now())
-    return OpReply({"key": agent.id, "handle": handle, **progress._asdict(), "checked": checked._asdict()})
+    identity = {"key": agent.id, "handle": handle, "folder": agent.work_folder}
+    return OpReply({**identity, **progress._asdict(), "checked": checked._asdict()})
 
 
 async def get_project_and_saved_arguments(context: OpContext, request: OpRequest) -> OpReply:

@@ -16,12 +16,11 @@ from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import parse_condition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListedTask, TaskList
 from sot_tui.fleet.planned.values import PlannedTask, parse_tries
-from sot_tui.verbs.machines import remote_spawn
 from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.verbs.shared.planned import places
 from sot_tui.verbs.shared.planned.connection import PlanConnection
 from sot_tui.verbs.shared.planned.plan_text import print_plan
 from sot_tui.verbs.shared.planned.question import ask, confirm_plan
-from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.work.working_copy.values import ProjectQuestion
 
 if TYPE_CHECKING:
@@ -40,22 +39,24 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
     now = home.clock.now()
     if request.label or request.name or request.endpoint:
         raise UsageError("a planned task takes no --label, --name or --endpoint")
-    if machine and not request.folder:
-        raise UsageError(f"say which folder on {machine.name}, as in: sot-tui spawn {machine.name}:src/api")
     if bool(request.task.strip()) == ("--tasks" in values):
         raise UsageError("give either --task or --tasks")
     machine_name = machine.name if machine else ""
-    fields = _build_command_fields(args, request, now, is_local=machine is None)
+    may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run") and "--show" not in values
     with closing(PlanConnection(home, machine)) as connection:
-        fields["root"] = os.path.abspath(request.folder)
-        if isinstance(connection.engine, RemoteDaemonConnection):
-            fields["root"] = remote_spawn.resolve_remote_folder_and_args(connection.engine, request)[0]
+        place = places.find_place(home, connection, request, args, may_ask=may_ask)
+        fields = _build_command_fields(args, request, now, is_local=machine is None or place.is_sent)
+        fields["root"] = place.root
+        if place.is_sent:
+            connection.plan_through_own_engine()
         if "--show" in values:
             return _show_text(connection, fields, values["--show"])
-        may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run")
         if may_ask:
-            _settle_project(connection, fields["root"])
+            _settle_project(connection, place.copy or place.root)
         plan = connection.plan(fields, preview=True)
+        if machine and not place.is_sent:
+            more = places.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
+            plan = plan._replace(warnings=(*plan.warnings, *more))
         will_ask = may_ask and len(plan.tasks) > 1
         print_plan(plan, now, machine_name, will_ask=will_ask)
         if args.has_option("--dry-run"):

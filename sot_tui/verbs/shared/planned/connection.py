@@ -17,6 +17,7 @@ from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001
 from sot_tui.setup import services
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.wire.local_engine import LocalEngineClient
+from sot_tui.work import git
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -51,8 +52,13 @@ class PlanConnection:
         self._home = home
         self._machine = machine
         self._sessions = ExitStack()
+        self._is_sent = False
         self.engine = self._connect()
         self._connected_at = home.clock.now()
+
+    def plan_through_own_engine(self) -> None:
+        """Have this machine's engine send the project with each plan. All other requests still go to the server."""
+        self._is_sent = True
 
     def renew(self) -> None:
         """Connect again if the daemon may have exited. Call it after each question to the user."""
@@ -66,7 +72,11 @@ class PlanConnection:
         self._sessions.close()
 
     def plan(self, fields: Mapping[str, object], **more: object) -> Plan:
-        reply = self.engine.run_command("plan_tasks", **fields, **more)
+        if self._is_sent and self._machine:
+            own_engine = _connect_or_start_daemon(self._home, git.WRITE_TIMEOUT_S)
+            reply = own_engine.run_command("plan_tasks", **fields, **more, machine=self._machine.name)
+        else:
+            reply = self.engine.run_command("plan_tasks", **fields, **more)
         try:
             plan: Plan = decode_value(Plan, reply, lenient=True)
         except JsonDecodingError as error:
@@ -83,7 +93,7 @@ class PlanConnection:
         return _connect_or_start_daemon(self._home)
 
 
-def _connect_or_start_daemon(home: CommHome) -> LocalEngineClient:
+def _connect_or_start_daemon(home: CommHome, timeout: float | None = None) -> LocalEngineClient:
     sotd = "" if LocalEngineClient(home, os.environ).endpoint else services.find_sotd_executable()
     if sotd:
         try:
@@ -92,4 +102,4 @@ def _connect_or_start_daemon(home: CommHome) -> LocalEngineClient:
             raise RefusedError(f"the daemon could not be started: {describe_error(error)}") from error
         if started.code:
             raise RefusedError(started.stderr.decode(errors="replace").strip().removeprefix("sotd: "))
-    return LocalEngineClient(home, os.environ)
+    return LocalEngineClient(home, os.environ, timeout)

@@ -30,6 +30,8 @@ _REMEDIES = {
     topics.ISSUE: "Copy its text into the list, or press s in the dashboard's plan",
     topics.DEPENDENCY: "To keep the order of the list: --run in-order",
     topics.SANDBOX: "Fix that, or plan with --mode usual",
+    topics.SECRETS: "The first plan in a terminal offers to send that; later, press s in the dashboard's plan",
+    topics.DIVERGED: "A plan in a terminal offers to keep them on another branch there",
 }
 
 

@@ -1,0 +1,170 @@
+"""Commands for a project that runs its tasks on a server. `base/git/offers.py` explains copy, home and offer."""
+
+from __future__ import annotations
+
+from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
+from sot_tui.engine.command_types.frozen_dataclass import frozen
+from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+from sot_tui.fleet.planned.values import PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.servers.values import (  # noqa: TC001  (as above)
+    Arrival,
+    BranchUpdate,
+    CopyProposal,
+    Secrets,
+    Survey,
+    SurveyQuestion,
+)
+
+# -- from a dashboard to the engine at home ----------------------------------------------------------------------------
+
+
+@frozen
+class SentProject(ResultWithErrorField):
+    folder: str | None = None
+    """None if the server's folder is no copy of a project here."""
+    error: str = ""
+
+
+@frozen
+class FindSentProject(Command[SentProject], name="find_sent_project", access=READS):
+    """Return the folder here that a server's folder stands for. The server is not asked."""
+
+    machine: str
+    folder: str
+
+
+@frozen
+class ProposedCopy(ResultWithErrorField):
+    proposal: CopyProposal | None = None
+    error: str = ""
+
+
+@frozen
+class ProposeCopy(UsesCallerEnvironment, Command[ProposedCopy], name="propose_copy", if_refused=""):
+    """Find the project's copy on a machine, or a folder for one. Nothing is sent."""
+
+    root: str
+    machine: str
+    base: str = ""
+
+
+@frozen
+class SendProject(UsesCallerEnvironment, Command[CommandOutcome], name="send_project", if_refused="nothing was sent"):
+    """Create the project's copy in a machine's `folder`, and send it the branch `base`."""
+
+    root: str
+    machine: str
+    folder: str
+    base: str = ""
+
+
+@frozen
+class SendSecrets(UsesCallerEnvironment, Command[CommandOutcome], name="send_secrets", if_refused="nothing was sent"):
+    """Send the secrets that the user has agreed to. With none, only record that they were offered."""
+
+    root: str
+    machine: str
+    secrets: Secrets
+
+
+@frozen
+class SentBranches(ResultWithErrorField):
+    error: str = ""
+    way_on: str = ""
+    """If a branch has diverged: what `sets_own_work_aside` would do about that."""
+
+
+@frozen
+class SendBranches(UsesCallerEnvironment, Command[SentBranches], name="send_branches", if_refused="nothing was sent"):
+    """Send the newest commits of `branch`, or else of the branches for which the copy has open tasks."""
+
+    root: str
+    machine: str
+    branch: str = ""
+    sets_own_work_aside: bool = False
+
+
+@frozen
+class FetchedArrival(ResultWithErrorField):
+    arrival: Arrival | None = None
+    error: str = ""
+
+
+@frozen
+class FetchOffer(UsesCallerEnvironment, Command[FetchedArrival], name="fetch_offer", if_refused="nothing has landed"):
+    """Fetch what a copy offers into a private ref, and describe it. No branch moves here."""
+
+    root: str
+    machine: str
+    into: str = ""
+    """A new branch, in place of the offer's target."""
+
+
+@frozen
+class LandOffer(UsesCallerEnvironment, Command[CommandOutcome], name="land_offer", if_refused="nothing has landed"):
+    """Fast-forward the branch to the fetched `commit`, and have the server clean up."""
+
+    root: str
+    machine: str
+    commit: str
+    into: str = ""
+
+
+@frozen
+class CloneWarnings(ResultWithErrorField):
+    warnings: tuple[PlanWarning, ...] = ()
+    error: str = ""
+
+
+@frozen
+class CompareWithClone(UsesCallerEnvironment, Command[CloneWarnings], name="compare_with_clone", if_refused=""):
+    """Say what a server's folder lacks, if it is a clone of the project that `root` is in."""
+
+    root: str
+    machine: str
+    clone: str
+    base: str
+    list_path: str = ""
+
+
+# -- from home to the server's engine ----------------------------------------------------------------------------------
+
+
+@frozen
+class FolderSurvey(ResultWithErrorField):
+    survey: Survey | None = None
+    error: str = ""
+
+
+@frozen
+class SurveyFolder(Command[FolderSurvey], name="survey_folder", access=READS):
+    """Say what is in a folder: nothing, a clone or a copy, with its commits, tasks and offer."""
+
+    question: SurveyQuestion
+
+
+@frozen
+class CreateCopy(Command[CommandOutcome], name="create_copy", if_refused="nothing was created"):
+    """Create an empty repository as the copy of the folder `project` on the machine `home`."""
+
+    folder: str
+    home: str
+    project: str
+    object_format: str = "sha1"
+
+
+@frozen
+class ReceiveBranch(UsesCallerEnvironment, Command[CommandOutcome], name="receive_branch", if_refused="nothing moved"):
+    """Move a copy's branch to where it is at home. Finish, withdraw or undo the landings that this decides."""
+
+    update: BranchUpdate
+
+
+@frozen
+class SaveSecrets(Command[CommandOutcome], name="save_secrets", if_refused="nothing was saved"):
+    """Store a copy's ignored files and the phone's address. Nothing that exists is replaced."""
+
+    folder: str
+    files: tuple[tuple[str, str], ...] = ()
+    """Each file's name, and its contents in base64."""
+    phone: str = ""

@@ -1,0 +1,1 @@
+"""The commands that send a project to a server, receive it there, and fetch what has landed."""

@@ -1,0 +1,107 @@
+"""At home: has a server make a plan for one of our projects. It blocks, and raises SotError or OSError.
+
+Home reads the list, and knows which lines have run here. The server knows its agents, its set-up and its own tasks.
+A preview sends no commit.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command
+from sot_tui.base.plurals import pluralize
+from sot_tui.engine.client import TaskPlan
+from sot_tui.fleet.planned.values import BASE_FAILS, FILES, SETUP
+from sot_tui.servers import links, plan_warnings, secrets, sending
+from sot_tui.servers.values import SurveyQuestion
+
+if TYPE_CHECKING:
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.servers.connection import Server
+    from sot_tui.servers.links import Link
+    from sot_tui.servers.sending import ProjectBranch
+
+_REMEDIES_AT_HOME = {FILES: "Commit it first", SETUP: "Add it to the project's copied files here"}
+"""For the warnings about files, which only home can judge. Attaching a file would attach the server's."""
+
+
+def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan) -> TaskPlan:
+    """Return the server's plan, with what only home knows. `draft` is how the request would be planned here."""
+    branch = sending.find_branch(request.root, request.base)
+    link = links.find_link_of_project(os.environ, branch.project, server.name)
+    if link is None and request.preview:
+        return _preview_without_copy(server, branch, draft)
+    link = link or sending.require_link(request.root, server.name)
+    files = secrets.list_copied_files(branch.project)
+    question = SurveyQuestion(link.copy, branch.name, files.sendable)
+    if not request.preview:
+        sending.send_branch(server, link, branch)
+    survey = sending.survey_copy(server, link, question)
+    is_current = survey.tip == branch.commit
+    forwarded = replace(
+        _translate_paths(request, link, draft.tasks[0].root),
+        machine="",
+        caller_pid=0,
+        base=branch.name if survey.commits else "",
+        try_base=request.try_base and is_current,
+    )
+    plan = _request_plan(server, forwarded)
+    if not request.preview:
+        sending.survey_copy(server, link, question)  # so that a plan here knows these lines
+    is_outdated = {FILES} if is_current else {FILES, BASE_FAILS}
+    warnings = (
+        *plan_warnings.warn_of_copy(server, branch, files, survey),
+        *_warn_of_files(draft),
+        *(warning for warning in plan.warnings if warning.topic not in is_outdated),
+    )
+    if plan.base and not is_current:
+        unsent = pluralize(sending.count_unsent_commits(branch, survey), "new commit")
+        plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")
+    if plan.reading and draft.reading:  # the list keeps its path and text as they are here
+        source = draft.reading.source._replace(run=plan.reading.source.run, nested=plan.reading.source.nested)
+        plan = replace(plan, reading=plan.reading._replace(source=source))
+    return replace(plan, warnings=warnings)
+
+
+def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan) -> TaskPlan:
+    folder = sending.propose_copy(server, branch).folder
+    files = secrets.list_copied_files(branch.project)
+    survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
+    about_list = (warning for warning in draft.warnings if warning.topic not in _REMEDIES_AT_HOME)
+    return replace(
+        draft,
+        message=f"The first plan creates {folder} there. Only then are its agents and its set-up examined.",
+        base=f"your {branch.name}, which is sent with the plan",
+        warnings=(*plan_warnings.warn_of_copy(server, branch, files, survey), *_warn_of_files(draft), *about_list),
+    )
+
+
+def _warn_of_files(draft: TaskPlan) -> list[PlanWarning]:
+    about_files = (warning for warning in draft.warnings if warning.topic in _REMEDIES_AT_HOME)
+    return [warning._replace(remedy=_REMEDIES_AT_HOME[warning.topic]) for warning in about_files]
+
+
+def _translate_paths(request: PlanTasks, link: Link, root: str) -> PlanTasks:
+    """Name the tasks' folder and the list's file as they are in the copy. The list's text is home's."""
+    is_package = root.startswith(f"{link.project}/")
+    request = replace(request, root=link.copy + (root.removeprefix(link.project) if is_package else ""))
+    source = request.source
+    if source and source.path:
+        request = replace(request, source=source._replace(path=os.path.join(link.copy, source.path)))
+    return request
+
+
+def _request_plan(server: Server, request: PlanTasks) -> TaskPlan:
+    fields = encode_command(request)
+    reply = server.ask("plan_tasks", **fields) if request.preview else server.run("plan_tasks", **fields)
+    try:
+        plan: TaskPlan = decode_value(TaskPlan, reply, lenient=True)
+    except JsonDecodingError as error:
+        raise RefusedError(f"the plan from {server.name} could not be read: {error}") from error
+    if not plan.succeeded:
+        raise RefusedError(f"On {server.name}: {plan.message}")
+    return plan

@@ -1,0 +1,98 @@
+"""On a server: the handlers of the commands that a project's home sends."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.engine.client import (
+    CommandOutcome,
+    CreateCopy,
+    EventTopic,
+    FolderSurvey,
+    ReceiveBranch,
+    SaveSecrets,
+    SurveyFolder,
+    UndoMerge,
+)
+from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.merges.queue import MergeQueue
+from sot_tui.engine.outcomes.tracker import OutcomeTracker
+from sot_tui.engine.servers.launcher import run_in_worker
+from sot_tui.fleet import labels, occupants
+from sot_tui.work.copies import ProjectCopy
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+T = TypeVar("T")
+
+
+async def _run_in_thread(context: CommandContext, work: Callable[[], T]) -> T:
+    try:
+        return await context.in_thread(work)
+    except (SotError, OSError) as error:
+        raise RefusedError(describe_error(error)) from error
+
+
+@command_handler(SurveyFolder, rescan=False)
+async def _survey_folder(context: CommandContext, command: SurveyFolder) -> FolderSurvey:
+    from sot_tui.servers import surveying  # noqa: PLC0415  (most engines serve no other machine)
+
+    await context.get(OutcomeTracker).catch_up()
+    fleet = context.core.fleet
+    names = labels.get_display_names_by_key(fleet)
+    present = occupants.list_agent_folders_and_activity(fleet, context.home.clock.now(), names)
+    survey = partial(surveying.survey_folder, context.home, context.environ, command.question, present)
+    return FolderSurvey(await _run_in_thread(context, survey))
+
+
+@command_handler(CreateCopy, log=EventTopic.MERGE, rescan=False)
+async def _create_copy(context: CommandContext, command: CreateCopy) -> CommandOutcome:
+    from sot_tui.servers import creating, surveying  # noqa: PLC0415  (as above)
+
+    folder = surveying.resolve_folder(command.folder, context.environ)
+    copy = ProjectCopy(command.home, command.project)
+    await _run_in_thread(context, partial(creating.create_copy, folder, copy, command.object_format))
+    return CommandOutcome(succeeded=True, message=f"Created {folder} for a project of {command.home}")
+
+
+@command_handler(SaveSecrets, log=EventTopic.OPERATOR, rescan=False)
+async def _save_secrets(context: CommandContext, command: SaveSecrets) -> CommandOutcome:
+    from sot_tui.servers import creating  # noqa: PLC0415  (as above)
+
+    def save() -> None:
+        try:
+            files = {name: base64.b64decode(text, validate=True) for name, text in command.files}
+        except (binascii.Error, ValueError) as error:
+            raise RefusedError("a file's contents are not in base64") from error
+        for name, data in files.items():
+            creating.save_copied_file(command.folder, name, data)
+        if command.phone:
+            creating.save_phone_address(context.home, context.environ, command.phone)
+
+    await _run_in_thread(context, save)
+    return CommandOutcome(succeeded=True, message=f"Saved the secrets that were sent for {command.folder}")
+
+
+@command_handler(ReceiveBranch)
+async def _receive_branch(context: CommandContext, command: ReceiveBranch) -> CommandOutcome:
+    from sot_tui.servers import receiving  # noqa: PLC0415  (as above)
+
+    update = command.update
+    while undone := await _run_in_thread(context, partial(receiving.find_undone_landing, update)):
+        undo = UndoMerge(update.folder, undone, is_for_home=True, caller_pid=command.caller_pid)
+        if not (await context.run_command(undo)).succeeded:
+            break  # the event log says why. The branch follows home all the same, and the work stays under its refs
+    landed = await run_in_worker(context, dict[str, str], command)
+    await context.get(MergeQueue).follow_offers(landed)
+    for folder, message in landed.items():
+        context.core.log_event(EventTopic.MERGE, f"{folder}: {message}")
+    for folder, status in context.core.fleet.git.items():
+        if status.common == f"{update.folder}/.git":
+            context.get(GitStatusService).request_refresh(folder)
+    return CommandOutcome(succeeded=True)

@@ -1,0 +1,122 @@
+"""The questions that come before a project is sent to a server: its folder, its secrets, and a diverged branch.
+
+Call the functions in a worker. They talk to this machine's engine, and raise RefusedError with a sentence to show.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, Any
+
+from textual import on
+from textual.widgets import Input
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.engine.client import FindSentProject, ProposeCopy, SendBranches, SendProject, SendSecrets
+from sot_tui.screens import show
+from sot_tui.screens.dialogs.confirm import ConfirmDialog
+from sot_tui.screens.widgets.field import TextField
+from sot_tui.servers.values import Secrets
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.screens.base_screen import BaseScreen
+    from sot_tui.screens.window_state import MachineState
+    from sot_tui.servers.values import CopyProposal
+
+
+class _NewCopyDialog(ConfirmDialog):
+    """Asks whether to create a project's copy, in a folder that the user can edit."""
+
+    DEFAULT_CSS = "_NewCopyDialog TextField#folder { background: $foreground 10%; margin: 0 0 1 0; }"
+    EXTRA_ROWS = 2
+
+    def __init__(self, local: MachineState, server: str, proposal: CopyProposal) -> None:
+        question = f"Send {os.path.basename(proposal.project)} to this folder on {server}?"
+        super().__init__(local, question, proposal.describe(), "Send", focus_confirm=True)
+        self.folder = show.sanitize(proposal.folder)
+
+    def on_mount(self) -> None:
+        self.mount(TextField(self.folder, id="folder", compact=True), after="#confirm-question")
+
+    @on(Input.Changed)
+    def _take_folder(self, event: Input.Changed) -> None:
+        self.folder = event.value.strip()
+        self.query_one("#confirm-yes").disabled = not self.folder
+
+    @on(Input.Submitted)
+    def _focus_confirm_button(self) -> None:
+        self.set_focus(self.query_one("#confirm-yes"))
+
+
+async def find_sent_project(machine: MachineState, folder: str) -> str | None:
+    """Return the folder here that a server's folder stands for, if any. Raises no error.
+
+    A window that shows only the server knows no project here, and neither does an engine of an earlier release.
+    """
+    if not machine.name or machine.dashboard.only_machine:
+        return None
+    return (await machine.dashboard.local.client.run_command(FindSentProject(machine.name, folder))).folder
+
+
+async def prepare_copy(screen: BaseScreen[Any], query: ProposeCopy, show_step: Callable[[str], None]) -> str | None:
+    """Have the project's copy created if it has none, and offer the secrets once.
+
+    Returns the copy's folder, or None if the user declines.
+    """
+    local = screen.dashboard.local
+    show_step(f"Asking {query.machine} …")
+    proposal = await _propose(local, query)
+    if not proposal.is_ready:
+        dialog = _NewCopyDialog(local, query.machine, proposal)
+        if not await screen.push_screen_and_await_result(dialog):
+            return None
+        show_step(f"Sending {proposal.branch} to {query.machine} …")
+        outcome = await local.client.run_command(SendProject(query.root, query.machine, dialog.folder, query.base))
+        if not outcome.succeeded:
+            raise RefusedError(outcome.message)
+        proposal = await _propose(local, query)
+    show_step(f"Asking {query.machine} …")
+    if not proposal.has_offered_secrets:
+        await _offer_secrets(screen, query, proposal.secrets)
+    return proposal.folder
+
+
+async def offer_secrets_again(screen: BaseScreen[Any], query: ProposeCopy) -> None:
+    await _offer_secrets(screen, query, (await _propose(screen.dashboard.local, query)).secrets)
+
+
+async def _propose(local: MachineState, query: ProposeCopy) -> CopyProposal:
+    result = await local.client.run_command(query)
+    if result.proposal is None:
+        raise RefusedError(result.error)
+    return result.proposal
+
+
+async def _offer_secrets(screen: BaseScreen[Any], query: ProposeCopy, secrets: Secrets) -> None:
+    if not any(secrets):
+        return
+    local = screen.dashboard.local
+    lines = [("" if at else "Files", name) for at, name in enumerate(secrets.files)]
+    if secrets.files:
+        lines.append(("", "Its worktrees get them, so its agents can read them. Later changes are not sent."))
+    if secrets.has_phone:
+        lines.append(("Phone", "Its address, so that questions and results reach you from there."))
+    dialog = ConfirmDialog(local, f"Also send these secrets to {query.machine}?", tuple(lines), "Send")
+    agreed = secrets if await screen.push_screen_and_await_result(dialog) else Secrets()
+    outcome = await local.client.run_command(SendSecrets(query.root, query.machine, agreed))
+    if not outcome.succeeded:
+        raise RefusedError(outcome.message)
+
+
+async def send_branches(screen: BaseScreen[Any], root: str, machine: str, branch: str = "") -> None:
+    """Send `branch`, or those on which the copy's tasks will land. If one has diverged, offer the way on."""
+    local = screen.dashboard.local
+    result = await local.client.run_command(SendBranches(root, machine, branch))
+    if result.way_on:
+        lines = (("Why", f"{result.error}."), ("Keeps", "All of those commits. None is deleted or fetched."))
+        if await screen.push_screen_and_await_result(ConfirmDialog(local, f"{result.way_on}?", lines, "Keep and send")):
+            result = await local.client.run_command(SendBranches(root, machine, branch, sets_own_work_aside=True))
+    if result.error:
+        raise RefusedError(result.error)

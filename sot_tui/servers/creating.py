@@ -1,0 +1,72 @@
+"""On a server: creates a project's copy, and stores the secrets that the user sends. Raises SotError or OSError."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.notify import settings as push_settings
+from sot_tui.servers.surveying import is_free
+from sot_tui.work import copies, git
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.work.copies import ProjectCopy
+
+
+def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
+    """Create an empty repository for a project. Repeating this does nothing, and no other folder is touched."""
+    if not is_free(folder):
+        existing = copies.read_copy(f"{folder}/.git") if os.path.isdir(f"{folder}/.git") else None
+        if existing and (existing.home, existing.project) == (copy.home, copy.project):
+            return
+        raise RefusedError(f"{folder} is in use; choose a folder that is new or empty")
+    # It is built beside its place, so that an interruption leaves no repository that is not marked as a copy.
+    draft = f"{folder}.new-{os.urandom(4).hex()}"
+    os.makedirs(draft)
+    try:
+        options = [] if object_format == "sha1" else [f"--object-format={object_format}"]
+        git.read_output(draft, "init", "--quiet", *options)
+        git.read_output(draft, "config", "receive.shallowUpdate", "true")  # home may have a shallow clone
+        copies.write_copy(f"{draft}/.git", copy)
+        os.rename(draft, folder)
+    finally:
+        shutil.rmtree(draft, ignore_errors=True)
+
+
+def require_copy(folder: str) -> ProjectCopy:
+    copy = copies.read_copy(f"{folder}/.git") if os.path.isdir(f"{folder}/.git") else None
+    if copy is None:
+        raise RefusedError(f"{folder} is not the copy of a project")
+    return copy
+
+
+def save_copied_file(folder: str, name: str, data: bytes) -> None:
+    """Store a file for the copy's worktrees, which only this user can read. An existing file stays as it is."""
+    require_copy(folder)
+    path = f"{folder}/{name}"
+    if os.path.realpath(path) != path or ".git" in name.lower().split("/") or not name.isprintable():
+        raise RefusedError(f"{name} is not a file inside the project")
+    # At home it may be ignored by a rule that is not committed. Here a task would then commit it.
+    if not git.run(folder, "check-ignore", "--quiet", "--", f"./{name}").ok:
+        os.makedirs(f"{folder}/.git/info", exist_ok=True)
+        pattern = re.sub(r"[][*?\\ ]", r"\\\g<0>", name)
+        with open(f"{folder}/.git/info/exclude", "a", encoding="utf-8") as rules:
+            rules.write(f"\n/{pattern}\n")
+    if not os.path.lexists(path):
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            file.write(data)
+
+
+def save_phone_address(home: CommHome, environ: Mapping[str, str], address: str) -> None:
+    """Have this machine push to the user's phone, unless it has an address already."""
+    if push_settings.are_pushes_disabled(environ):
+        raise RefusedError("notifications are turned off there by STEWARD_NTFY_DISABLED")
+    if push_settings.read_push_target(home, environ) is None:
+        push_settings.save_topic(home, environ, address)

@@ -1,0 +1,197 @@
+"""At home: fetches what a server offers, describes it from the fetched commits alone, and lands it on a branch here.
+
+The branch is only fast-forwarded, and no hook runs. The server is told last, and cleans up only then. If it cannot be
+told, it learns with the next branch that is sent. Raises SotError or OSError.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from sot_tui.base.clock import format_timestamp
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
+from sot_tui.base.text import sanitize_line
+from sot_tui.servers import outcomes, sending
+from sot_tui.servers.values import INCOMING_REFS, Arrival, SurveyQuestion
+from sot_tui.work import git
+from sot_tui.work.merges import fast_forward, hooks, inspection, locking, plan as plans, records, target as targets
+from sot_tui.work.merges.wording import describe_updated_folder
+from sot_tui.work.worktrees import join_names_with_limit
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.offers import Offer
+    from sot_tui.servers.connection import Server
+    from sot_tui.servers.links import Link
+    from sot_tui.work.merges.context import MergeContext
+
+_LISTED_COMMITS = 50
+_LISTED_FILES = 12
+_RUNS_BY_ITSELF = re.compile(
+    r"(?:^|/)(?:\.husky|\.githooks|\.claude|\.codex|\.vscode)/"
+    r"|(?:^|/)(?:\.envrc|\.mcp\.json|\.pre-commit-config\.yaml|\.gitmodules|\.?lefthook\.ya?ml)$"
+)
+"""Files that git, a shell, an editor or an agent may run later without being asked."""
+
+
+class FetchedOffer:
+    """The offer that a copy has now, with its commits fetched. `into` is a new branch, in place of its target."""
+
+    def __init__(self, context: MergeContext, server: Server, link: Link, into: str = "") -> None:
+        self._context = context
+        self._server = server
+        self._link = link
+        self._project = link.project
+        self._survey = sending.survey_copy(server, link, SurveyQuestion(link.copy))
+        if self._survey.offer is None:
+            raise RefusedError(f"{server.name} has nothing to fetch for {os.path.basename(link.project)}")
+        self._offer: Offer = self._survey.offer
+        self._target = sending.find_sent_branch(link, self._offer.target)
+        self._new_branch = "" if into == self._target.name else into
+        if self._new_branch and not _is_branch_name(link.project, into):
+            raise RefusedError(f"{into} cannot be the name of a branch")
+        self._branch = self._new_branch or self._target.name
+
+    def describe(self) -> Arrival:
+        """Fetch the offer, and say what landing it would do. One that has landed or cannot land any more is ended."""
+        offer = self._offer
+        if holder := self._find_branch_with_offer():
+            message = f"{holder} has the work from {self._server.name} already{self._tell_server(holder)}"
+            return Arrival(message, (), offer.new, has_landed=True)
+        # A new branch needs no second landing, as long as the commit that it starts from is ours.
+        is_still_good = bool(self._new_branch) and git.is_known_ancestor(self._project, offer.old, self._target.commit)
+        if self._target.commit != offer.old and not is_still_good:
+            sending.send_branch(self._server, self._link, self._target)
+            message = f"{self._target.name} has moved since, so the tasks must land again"
+            return Arrival(message, (), offer.new, is_outdated=True)
+        if sending.send_branch(self._server, self._link, self._target._replace(commit=offer.old)).offer != offer:
+            raise RefusedError("That landing is withdrawn, since one of its tasks was rejected or landed anew")
+        self._server.fetch_offer(self._project, self._link.copy, offer.new, offer.old)
+        self._require_fetched()
+        state = self._inspect_checkout()
+        kind = "the new branch " if self._new_branch else ""
+        title = f"Land the work from {self._server.name} on {kind}{self._branch}"
+        return Arrival(title, self._list_facts(state), offer.new, state.blocker)
+
+    def land(self, shown_commit: str) -> str:
+        """Move the branch to the commit that the user was shown, and return a sentence."""
+        offer = self._offer
+        if offer.new != shown_commit:
+            raise RefusedError(f"{self._server.name} offers other work now. Look again")
+        self._require_fetched()
+        common = git.find_common_git_folder(self._project)
+        with locking.lock_repository(self._context, common, self._project):
+            if not self._find_branch_with_offer():
+                self._move_branch(common)
+            folders = {task.folder for task in offer.tasks if task.has_work}
+            landed = (task for task in self._survey.tasks if task.folder in folders)
+            outcomes.record_landed_tasks(self._link, landed, self._branch, offer.new)
+        message = f"Landed {pluralize(len(folders), 'task')} from {self._server.name} on {self._branch}"
+        text = f"{message} ({offer.old[:12]}..{offer.new[:12]})"
+        records.log_merge_event(self._context, self._project, text, succeeded=True)
+        return message + self._tell_server(self._branch)
+
+    def _find_branch_with_offer(self) -> str | None:
+        """Return the branch on which the offer has landed here, if it has."""
+        merges = records.read_merge_records(self._context.home, git.find_common_git_folder(self._project))
+        chosen = (
+            merge.target for merge in merges if (merge.machine, merge.new) == (self._server.name, self._offer.new)
+        )
+        for branch in dict.fromkeys((self._target.name, *chosen)):
+            if git.is_known_ancestor(self._project, self._offer.new, f"refs/heads/{branch}"):
+                return branch
+        return None
+
+    def _require_fetched(self) -> None:
+        offer = self._offer
+        fetched = git.read_output_or_empty(self._project, "rev-parse", "-q", "--verify", f"{INCOMING_REFS}/{offer.new}")
+        if fetched != offer.new or not git.is_known_ancestor(self._project, offer.old, offer.new):
+            raise RefusedError(f"What {self._server.name} sent is not built on your {self._target.name}")
+
+    def _inspect_checkout(self) -> targets.TargetCheckout:
+        offer = self._offer
+        if self._new_branch:
+            is_taken = plans.read_branch_tip(self._project, self._branch)
+            return targets.TargetCheckout(blocker=f"There is a branch {self._branch} already" if is_taken else "")
+        changes = inspection.list_changed_paths(self._project, offer.old, offer.new)
+        repo = plans.find_repository(self._project)
+        return targets.inspect_target_checkout(repo, self._branch, changes, self._context.list_occupants())
+
+    def _list_facts(self, state: targets.TargetCheckout) -> tuple[tuple[str, str], ...]:
+        offer = self._offer
+        span = f"{offer.old}..{offer.new}"
+        count = int(git.read_output(self._project, "rev-list", "--count", span))
+        size = git.read_output(self._project, "diff-tree", "-r", "--shortstat", offer.old, offer.new).strip()
+        log = ("log", "--first-parent", "--reverse", "--no-show-signature", "--format=%s", span)
+        subjects = git.read_output(self._project, *log).splitlines()
+        unlisted = len(subjects) - _LISTED_COMMITS
+        files = git.list_changed_files(self._project, offer.old, offer.new)
+        programs = join_names_with_limit(list(filter(_RUNS_BY_ITSELF.search, files)), _LISTED_FILES)
+        facts = (
+            ("Adds", f"{pluralize(count, 'commit')}; {size or 'no file changed'}"),
+            ("Look at", f"{programs}, which other programs may run here" if programs else ""),
+            ("Files", join_names_with_limit(files, _LISTED_FILES)),
+            ("Updates", describe_updated_folder(state.folder, is_interrupted=state.interrupted)),
+            *(("" if at else "Commits", subject) for at, subject in enumerate(subjects[:_LISTED_COMMITS])),
+            ("", f"and {unlisted:,} more" if unlisted > 0 else ""),
+        )
+        return tuple((label, sanitize_line(text)) for label, text in facts if text)
+
+    def _move_branch(self, common: str) -> None:
+        offer = self._offer
+        context = self._context
+        name = self._server.name
+        is_current = plans.read_branch_tip(self._project, self._target.name) == offer.old
+        if not (
+            is_current or (self._new_branch and git.is_known_ancestor(self._project, offer.old, self._target.commit))
+        ):
+            raise RefusedError(f"{self._target.name} has moved meanwhile. Look again")
+        state = self._inspect_checkout()
+        if state.interrupted and not state.blocker:
+            fast_forward.undo_interrupted_fast_forward(state.folder)
+            state = self._inspect_checkout()
+        if state.blocker:
+            raise RefusedError(state.blocker)
+        record = records.MergeRecord(
+            id=os.urandom(8).hex(),
+            at=format_timestamp(context.home.clock.now()),
+            requester=context.requester,
+            method=plans.MERGE,
+            branch="",
+            tip=offer.new,
+            folder="",
+            target=self._branch,
+            old=offer.old,
+            new=offer.new,
+            machine=name,
+        )
+        records.add_merge_records(context.home, common, [record])
+        options = hooks.list_options_without_hooks(self._project)
+        source = f"the work from {name}"
+        if state.folder:
+            changes = inspection.list_changed_paths(self._project, offer.old, offer.new)
+            fast_forward.fast_forward_checked_out_branch(
+                state.folder, self._branch, offer.old, offer.new, source, changes, options
+            )
+        else:
+            expected = "" if self._new_branch else offer.old
+            update = ("update-ref", "-m", f"merge {source}", f"refs/heads/{self._branch}", offer.new, expected)
+            git.read_output(self._project, *options, *update)
+        for ref in git.read_output(self._project, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
+            if git.is_known_ancestor(self._project, f"{ref}^", offer.new):  # also an earlier attempt at these tasks
+                git.read_output(self._project, *options, "update-ref", "-d", ref)
+
+    def _tell_server(self, branch: str) -> str:
+        """Have the server clean up. Return what to add to the message if that fails."""
+        try:
+            sending.send_branch(self._server, self._link, sending.find_branch(self._project, branch))
+        except (SotError, OSError) as error:
+            return f". {self._server.name} has not cleaned up yet, and does at the next fetch: {describe_error(error)}"
+        return ""
+
+
+def _is_branch_name(project: str, name: str) -> bool:
+    is_plain = not name.startswith("-") and name != "HEAD"
+    return is_plain and git.run(project, "check-ref-format", f"refs/heads/{name}").ok

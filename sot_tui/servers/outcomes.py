@@ -1,0 +1,79 @@
+"""At home: records what has become of a server's tasks, so that no later plan repeats their lines.
+
+A task counts as landed only if a branch here has its result. Raises SotError or OSError.
+"""
+
+from __future__ import annotations
+
+import time
+
+from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line, short_hash
+from sot_tui.fleet.planned.values import TITLE_CHARS
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from sot_tui.servers.links import Link
+    from sot_tui.servers.values import ServerTask
+
+
+def _build_record(link: Link, task: ServerTask) -> TaskRecord:
+    record_id = short_hash(f"{link.machine} {task.id}")
+    return TaskRecord(
+        id=record_id,
+        outcome=task.outcome,
+        changed_at=task.changed_at,
+        folder=f"sot-tui/{record_id}",  # it has no folder here, and none is ever at this path
+        title=sanitize_line(task.title, TITLE_CHARS),
+        keys=task.keys,
+        task_id=record_id,
+        name=sanitize_line(task.name, TITLE_CHARS).lstrip("-"),
+        machine=link.machine,
+    )
+
+
+def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
+    """Bring the records of a copy's tasks up to date. An open one that the server no longer has was cancelled."""
+    with edit_task_records(git.find_common_git_folder(link.project)) as editor:
+        known = editor.records.by_id
+        listed = set()
+        changed = []
+        for task in tasks:
+            record = _build_record(link, task)
+            listed.add(record.id)
+            earlier = known.get(record.id)
+            if earlier and earlier.outcome is Outcome.LANDED:
+                continue  # only an undo or a reset here takes that back
+            if task.outcome is not Outcome.LANDED:
+                changed.append(record)
+            elif task.result and git.is_known_ancestor(link.project, task.result, f"refs/heads/{task.target}"):
+                changed.append(record._replace(target=task.target.lstrip("-"), commit=task.result, result=task.result))
+        cancelled = [
+            record
+            for record in editor.records
+            if record.machine == link.machine and record.outcome is Outcome.OPEN and record.id not in listed
+        ]
+        editor.save(*changed, deleted=cancelled)
+
+
+def record_landed_tasks(link: Link, tasks: Iterable[ServerTask], branch: str, commit: str) -> None:
+    """Record a landing at once, since the server may not be reached again before the next plan."""
+    landed = (task._replace(outcome=Outcome.LANDED, changed_at=time.time()) for task in tasks)
+    with edit_task_records(git.find_common_git_folder(link.project)) as editor:
+        editor.save(
+            *(_build_record(link, task)._replace(target=branch, commit=commit, result=commit) for task in landed)
+        )
+
+
+def list_servers_with_open_tasks(common: str) -> list[str]:
+    records = read_task_records(common)
+    return sorted({record.machine for record in records if record.machine and record.outcome is Outcome.OPEN})
+
+
+def record_undone_tasks(common: str, commit: str) -> None:
+    with edit_task_records(common) as editor:
+        undone = (record for record in editor.records if record.machine and record.result == commit)
+        editor.save(*(record._replace(outcome=Outcome.OPEN, commit=None, result=None) for record in undone))

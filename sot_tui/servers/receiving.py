@@ -1,0 +1,164 @@
+"""On a server: makes a copy's branch the same as at home, and ends the offer that this decides.
+
+Every step can be repeated, since home sends the branch again after a broken connection. The server's own commits and
+edits are never overwritten. The functions raise SotError or OSError.
+"""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.git import offers
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.plurals import pluralize
+from sot_tui.servers.creating import require_copy
+from sot_tui.servers.surveying import count_own_commits
+from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
+from sot_tui.work import checkout, copies, git
+from sot_tui.work.decisions import guard
+from sot_tui.work.merges import (
+    fast_forward,
+    inspection,
+    locking,
+    offering,
+    plan as plans,
+    planning,
+    records,
+    steps,
+    target as targets,
+)
+from sot_tui.work.outcomes import recording
+from sot_tui.work.remove_worktree import RemovalConsent
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.offers import Offer, OfferedTask
+    from sot_tui.servers.values import BranchUpdate
+    from sot_tui.work.merges.context import MergeContext
+
+
+def find_undone_landing(update: BranchUpdate) -> str | None:
+    """Return the commit at which the copy's branch is, if that is the result of a landing that home has undone."""
+    tip = plans.read_branch_tip(update.folder, update.branch)
+    return tip if tip in update.undone and not git.is_known_ancestor(update.folder, tip, update.commit) else None
+
+
+def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str]:
+    """Return what has become of each task that has now landed, by its folder."""
+    folder = update.folder
+    common = f"{folder}/.git"
+    _apply_settings(update)
+    tip = plans.read_branch_tip(folder, update.branch)
+    is_current = tip == update.commit == require_copy(folder).sent.get(update.branch)
+    if is_current and folder not in offers.read_offers(os.environ):
+        return {}  # taking the lock would interrupt a check
+    with locking.lock_repository(context, common, folder):
+        _move_branch(context, update)
+        copy = require_copy(folder)
+        copies.write_copy(common, copy._replace(sent={**copy.sent, update.branch: update.commit}))
+        for ref in git.read_output(folder, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
+            git.read_output(folder, "update-ref", "-d", ref)
+        offer = offers.read_offers(os.environ).get(folder)
+        if offer is None:
+            return {}
+        if not git.is_known_ancestor(folder, offer.new, update.commit):
+            if _is_outdated(context, offer):
+                offering.end_offer(folder)
+            return {}
+        _record_landing(context, offer, update.branch)
+    landed = f"Landed on {update.branch} of {offer.home}"
+    messages = {
+        task.folder: ". ".join(filter(None, (landed, _clean_up(context, task, update.branch)))) for task in offer.tasks
+    }
+    offering.end_offer(folder)  # last, so that an interrupted clean-up is taken up again
+    return messages
+
+
+def _apply_settings(update: BranchUpdate) -> None:
+    """Take over home's git settings, except those that the user has changed here. This approves no command."""
+    folder = update.folder
+    copy = require_copy(folder)
+    settings = dict(update.settings)
+    for key, value in settings.items():
+        present = git.run(folder, "config", "--local", "--get", "--", key)
+        if not present.ok or os.fsdecode(present.out).removesuffix("\n") == copy.settings.get(key) != value:
+            git.read_output(folder, "config", "--local", "--replace-all", "--", key, value)
+    if settings != copy.settings:
+        copies.write_copy(f"{folder}/.git", copy._replace(settings=settings))
+
+
+def _move_branch(context: MergeContext, update: BranchUpdate) -> None:
+    folder, branch, commit, *_ = update
+    git.read_output(folder, "rev-parse", "--verify", f"{commit}^{{commit}}")
+    tip = plans.read_branch_tip(folder, branch)
+    if tip == commit:
+        return
+    if not git.run(folder, "rev-parse", "-q", "--verify", "HEAD").ok:  # the first branch is the one to check out
+        first = git.run(folder, "checkout", "--quiet", "-B", branch, commit, "--", timeout=git.WRITE_TIMEOUT_S)
+        if not first.ok:
+            raise RefusedError(first.error)
+        return
+    own_count = count_own_commits(folder, branch, commit, require_copy(folder).sent.get(branch))
+    if own_count and not update.sets_own_work_aside:
+        raise RefusedError(f"its {branch} has {pluralize(own_count, 'commit')} of its own")
+    changes = inspection.list_changed_paths(folder, tip, commit) if tip else ()
+    state = targets.inspect_target_checkout(git.find_repository(folder), branch, changes, context.list_occupants())
+    if state.blocker:
+        raise RefusedError(state.blocker)
+    if state.interrupted:
+        fast_forward.undo_interrupted_fast_forward(state.folder)
+    kept = name_branch_for_own_work(branch, tip)
+    if own_count and plans.read_branch_tip(folder, kept) != tip:
+        git.read_output(folder, "branch", "--no-track", kept, tip)
+    if state.folder:
+        fast_forward.rewind_branch(state.folder, branch, tip, commit, "sent from home")
+    else:
+        git.read_output(folder, "update-ref", "-m", "sent from home", f"refs/heads/{branch}", commit, tip)
+
+
+def _is_outdated(context: MergeContext, offer: Offer) -> bool:
+    """Return whether an offer's target has moved, or the user has rejected one of its tasks since."""
+    if plans.read_branch_tip(offer.repository, offer.target) != offer.old:
+        return True
+    present = (checkout.find_checkout(task.folder) for task in offer.tasks if os.path.isdir(task.folder))
+    return any(guard.read_rejection(context.home.disk, work_tree, offer.target) for work_tree in present)
+
+
+def _is_as_offered(task: OfferedTask) -> bool:
+    return os.path.isdir(task.folder) and git.read_output_or_empty(task.folder, "rev-parse", "HEAD") == task.tip
+
+
+def _record_landing(context: MergeContext, offer: Offer, branch: str) -> None:
+    common = f"{offer.repository}/.git"
+    if branch != offer.target:  # home has made a new branch of it
+        merges = (merge for merge in records.read_merge_records(context.home, common) if merge.new == offer.new)
+        records.add_merge_records(context.home, common, [merge._replace(target=branch) for merge in merges])
+    for task in filter(_is_as_offered, offer.tasks):
+        if task.has_work or task.is_to_be_removed:
+            landing = recording.Landing(
+                target=branch,
+                result=offer.new,
+                has_moved_target=True,
+                has_work=task.has_work,
+                title=task.title,
+                commits=task.commits,
+            )
+            with suppress(SotError, OSError):  # the landing stands, and git tells of it when it is next asked
+                recording.record_landing(task.folder, landing)
+
+
+def _clean_up(context: MergeContext, task: OfferedTask, branch: str) -> str:
+    """Remove a landed task's worktree, if the user has agreed to that and it is still safe. Return a sentence."""
+    if not os.path.lexists(task.folder):
+        return ""
+    consent = RemovalConsent(task.ignored, task.teardown)
+    try:
+        plan = planning.plan_merge(context.home, task.folder, context.list_occupants(), branch, consent=consent)
+    except (SotError, OSError) as error:
+        return f"Its folder stays: {describe_error(error)}"
+    if plan.commit_subjects or plan.source.head != task.tip:
+        return f"Its folder stays: {task.branch} has changed since"
+    rows = tuple(occupant for occupant in plan.rows if occupant.row in task.rows)
+    options = plans.MergeOptions(plans.MERGE, clean=task.is_to_be_removed)
+    return steps.clean_up_landed_merge(context, plan._replace(rows=rows), options)

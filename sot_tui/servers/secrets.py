@@ -1,0 +1,80 @@
+"""At home: names the secrets that a server lacks, and sends those that the user has agreed to."""
+
+from __future__ import annotations
+
+import base64
+import os
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.notify import settings as push_settings
+from sot_tui.servers import links
+from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets
+from sot_tui.work import ignored_files
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.servers.connection import Server
+    from sot_tui.servers.links import Link
+    from sot_tui.servers.values import Survey
+
+MAX_FILES = 20
+"""The user is shown every name."""
+
+
+class CopiedFiles(NamedTuple):
+    """The ignored files that a project copies into its worktrees."""
+
+    sendable: tuple[str, ...]
+    others: tuple[str, ...]
+    """Links, and what is too large or too many, such as installed packages."""
+
+
+def list_copied_files(project: str) -> CopiedFiles:
+    """Raises SotError or OSError."""
+    names = ignored_files.list_files_to_copy(project, ignored_files.list_copy_patterns(project))
+    sendable: list[str] = []
+    others = []
+    room = MAX_SECRET_BYTES
+    # A file like `.env` must not lose its place to the contents of a folder.
+    for name in sorted(names, key=lambda name: (name.count("/"), name)):
+        path = f"{project}/{name}"
+        is_plain = name.isprintable() and os.path.isfile(path) and not os.path.islink(path)
+        if is_plain and len(sendable) < MAX_FILES and os.path.getsize(path) <= room:
+            room -= os.path.getsize(path)
+            sendable.append(name)
+        else:
+            others.append(name)
+    return CopiedFiles(tuple(sendable), tuple(others))
+
+
+def find_lacking_secrets(home: CommHome, files: CopiedFiles, survey: Survey) -> Secrets:
+    """A phone's address that needs a token is not offered, since a server can only get that from its environment."""
+    target = push_settings.read_push_target(home, os.environ)
+    lacks_phone = target is not None and not target.token and not survey.has_phone
+    return Secrets(tuple(name for name in files.sendable if name not in survey.files), lacks_phone)
+
+
+def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
+    """Send what the user has agreed to, if anything, and record that they were asked. Return a sentence, or "".
+
+    Raises SotError or OSError.
+    """
+    if any(agreed):
+        target = push_settings.read_push_target(server.home, os.environ) if agreed.has_phone else None
+        files = _read_files(link.project, agreed.files)
+        server.run("save_secrets", folder=link.copy, files=files, phone=target.url if target else "")
+    links.save_link(os.environ, link._replace(has_offered_secrets=True))
+    return f"Sent {agreed.describe()} to {server.name}" if any(agreed) else ""
+
+
+def _read_files(project: str, names: tuple[str, ...]) -> list[tuple[str, str]]:
+    """Return each file's name, and its contents in base64."""
+    sendable = list_copied_files(project).sendable
+    files = []
+    for name in names:
+        if name not in sendable:
+            raise RefusedError(f"{name} is no longer one of the project's copied files; nothing was sent")
+        with open(f"{project}/{name}", "rb") as file:
+            files.append((name, base64.b64encode(file.read()).decode()))
+    return files

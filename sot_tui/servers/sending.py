@@ -1,0 +1,199 @@
+"""At home: gives a project a copy on a server, and sends it a branch. Raises SotError or OSError."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.plurals import pluralize
+from sot_tui.comm import names
+from sot_tui.servers import links, outcomes, secrets
+from sot_tui.servers.links import Link
+from sot_tui.servers.values import BranchUpdate, CopyProposal, SurveyQuestion, name_branch_for_own_work
+from sot_tui.work import git, project as projects
+from sot_tui.work.merges import plan as plans, undo
+
+if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
+    from sot_tui.servers.connection import Server
+    from sot_tui.servers.values import Survey
+
+_SENT_SETTINGS = (
+    "user.name",
+    "user.email",
+    "merge.ff",
+    "sot-tui.copy",
+    "sot-tui.setup",
+    "sot-tui.check",
+    "sot-tui.teardown",
+    "sot-tui.method",
+    "sot-tui.made",
+    "sot-tui.untested",
+)
+_MAX_PROPOSALS = 20
+_MAX_UNDONE = 50
+
+
+class DivergedError(RefusedError):
+    """A copy's branch has commits that home lacks. `way_on` says what setting them aside would do."""
+
+    def __init__(self, message: str, way_on: str) -> None:
+        super().__init__(message)
+        self.way_on = way_on
+
+
+class ProjectBranch(NamedTuple):
+    """A local branch that can be sent, and its project's main folder."""
+
+    project: str
+    name: str
+    commit: str
+
+
+def find_branch(folder: str, name: str = "") -> ProjectBranch:
+    """Return the branch `name` of the project that `folder` is in; by default that of its main checkout."""
+    if not git.run(folder, "rev-parse", "--git-dir").ok:
+        raise RefusedError(f"only a git repository can be sent to another machine, and {folder} is in none")
+    repo = plans.find_repository(folder)
+    name = name or repo.main.branch
+    commit = plans.read_branch_tip(folder, name)
+    if not commit:
+        what = f"{name} is no local branch with a commit" if name else "the project is on no branch"
+        raise RefusedError(f"{what}, so the work of another machine could not land on it")
+    return ProjectBranch(os.path.realpath(repo.main.path), name, commit)
+
+
+def require_link(folder: str, machine: str) -> Link:
+    """Return the link of the project that `folder` is in."""
+    project = os.path.realpath(plans.find_repository(folder).main.path)
+    link = links.find_link_of_project(os.environ, project, machine)
+    if link is None:
+        raise RefusedError(f"{os.path.basename(project)} has not been sent to {machine}")
+    return link
+
+
+def find_sent_branch(link: Link, name: str) -> ProjectBranch:
+    """Like `find_branch`, for a name that the server has given."""
+    if name not in link.branches:
+        raise RefusedError(f"{link.machine} names the branch {name}, which you have not sent there")
+    return find_branch(link.project, name)
+
+
+def count_unsent_commits(branch: ProjectBranch, survey: Survey) -> int:
+    known = (f"^{commit}" for commit in survey.commits)
+    return int(git.read_output(branch.project, "rev-list", "--count", "--ignore-missing", branch.commit, *known, "--"))
+
+
+def find_divergence(machine: str, branch: ProjectBranch, survey: Survey) -> DivergedError | None:
+    """Return the error to raise if the copy's branch has commits of its own, which the user has not brought here."""
+    tip = survey.tip
+    if not (survey.own_commit_count and tip) or git.is_known_ancestor(branch.project, tip, branch.commit):
+        return None
+    own = pluralize(survey.own_commit_count, "commit")
+    return DivergedError(
+        f"{branch.name} on {machine} has {own} that yours lacks, so yours cannot be sent",
+        f"Keep what it has on the branch {name_branch_for_own_work(branch.name, tip)} there, and send yours",
+    )
+
+
+def _name_home(home: CommHome) -> str:
+    return names.get_configured_host_name(os.environ, home.procs)
+
+
+def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
+    """Return where the project's copy is or, the first time, a folder that it could have."""
+    files = secrets.list_copied_files(branch.project)
+    link = links.find_link_of_project(os.environ, branch.project, server.name)
+    own = (_name_home(server.home), branch.project)
+    for folder in [*([link.copy] if link else []), *_list_possible_folders(branch.project, own[0])]:
+        survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
+        is_linked = link is not None and survey.folder == link.copy and survey.home is not None
+        if is_linked or survey.is_free or (survey.home, survey.project) == own:
+            server.require_git()
+            return CopyProposal(
+                folder=folder,
+                is_ready=is_linked and survey.has_commits,
+                project=branch.project,
+                branch=branch.name,
+                commit_count=count_unsent_commits(branch, survey),
+                secrets=secrets.find_lacking_secrets(server.home, files, survey),
+                has_offered_secrets=link is not None and is_linked and link.has_offered_secrets,
+                has_diverged=find_divergence(server.name, branch, survey) is not None,
+            )
+    raise RefusedError(f"{server.name} has no free folder for {os.path.basename(branch.project)}")
+
+
+def _list_possible_folders(project: str, home: str) -> list[str]:
+    """List the folder that the project has here, and then others. All keep its name, which the list shows."""
+    name = os.path.basename(project)
+    same = paths.abbreviate_home(project, os.path.realpath(paths.home_folder(os.environ)))
+    numbers = ("", *(f"-{number}" for number in range(2, _MAX_PROPOSALS)))
+    return [same if same.startswith("~/") else f"~/{name}", *(f"~/from-{home}{number}/{name}" for number in numbers)]
+
+
+def create_copy(server: Server, branch: ProjectBranch, folder: str) -> Link:
+    """Create the project's copy in a folder that the user has agreed to, and send it the branch."""
+    object_format = git.read_output(branch.project, "rev-parse", "--show-object-format")
+    server.run(
+        "create_copy", folder=folder, home=_name_home(server.home), project=branch.project, object_format=object_format
+    )
+    link = Link(branch.project, server.name, server.survey(SurveyQuestion(folder)).folder, (branch.name,))
+    links.save_link(os.environ, link)
+    send_branch(server, link, branch)
+    return link
+
+
+def survey_copy(server: Server, link: Link, question: SurveyQuestion) -> Survey:
+    """Ask about the project's copy, and record what has become of its tasks."""
+    survey = server.survey(question)
+    if survey.home is None:
+        raise RefusedError(f"{link.copy} on {server.name} is no longer this project's copy; a new plan creates one")
+    outcomes.record_server_tasks(link, survey.tasks)
+    return survey
+
+
+def send_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_work_aside: bool = False) -> Survey:
+    """Make the copy's branch the same as ours, and return the copy's state after that.
+
+    The server then also cleans up after an offer that the branch holds, and takes back what was undone here.
+    """
+    question = SurveyQuestion(link.copy, branch.name)
+    before = survey_copy(server, link, question)
+    divergence = find_divergence(server.name, branch, before)
+    if divergence and not sets_own_work_aside:
+        raise divergence
+    stored = require_link(link.project, link.machine)
+    if branch.name not in stored.branches:
+        links.save_link(os.environ, stored._replace(branches=(*stored.branches, branch.name)))
+    if before.tip != branch.commit:
+        server.push(link.project, link.copy, branch.commit)
+    update = BranchUpdate(
+        link.copy, branch.name, branch.commit, _list_settings(link.project), _list_undone(branch), sets_own_work_aside
+    )
+    server.run("receive_branch", update=update)
+    return survey_copy(server, link, question)
+
+
+def send_targets(server: Server, link: Link, name: str = "", *, sets_own_work_aside: bool = False) -> None:
+    """Send the branch `name`, or else those of the sent branches on which the copy's open tasks will land."""
+    names = [name] if name else survey_copy(server, link, SurveyQuestion(link.copy)).open_targets
+    for target in names:
+        if (name or target in link.branches) and plans.read_branch_tip(link.project, target):
+            send_branch(server, link, find_branch(link.project, target), sets_own_work_aside=sets_own_work_aside)
+
+
+def _list_settings(project: str) -> tuple[tuple[str, str], ...]:
+    config = projects.read_git_config(project)
+    settings = {key: value for key, value in config if key in _SENT_SETTINGS}
+    if "sot-tui.made" in settings:  # the only one that may be given several times
+        settings["sot-tui.made"] = " ".join(projects.parse_project_settings(config).generated)
+    if settings.get("sot-tui.method", "").strip().lower() == plans.PULL_REQUEST:  # the server has no forge
+        del settings["sot-tui.method"]
+    return tuple(settings.items())
+
+
+def _list_undone(branch: ProjectBranch) -> tuple[str, ...]:
+    options = ("--format=%(objectname)", "--sort=-committerdate", f"--count={_MAX_UNDONE}")
+    return tuple(git.read_output(branch.project, "for-each-ref", *options, f"{undo.UNDONE_REFS}/{branch.name}").split())

@@ -1,0 +1,127 @@
+"""On a server: answers what a project's home asks about a folder. It changes nothing. Raises SotError or OSError."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+from sot_tui.agents.definition import expand_home
+from sot_tui.agents.prompts.prompt_file import read_prompt_file
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.base.git import offers
+from sot_tui.base.git.task_records import Outcome
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import short_hash
+from sot_tui.fleet.planned.task_file import read_task_file
+from sot_tui.fleet.planned.values import MAX_TASKS
+from sot_tui.notify import settings as push_settings
+from sot_tui.servers.values import ServerTask, Survey
+from sot_tui.work import copies, git
+from sot_tui.work.branches import start_point
+from sot_tui.work.merges import plan as plans, undo
+from sot_tui.work.outcomes import judging
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.agents.occupant import AgentOrShellInFolder
+    from sot_tui.base.git.task_records import TaskRecords
+    from sot_tui.comm.home import CommHome
+    from sot_tui.servers.values import SurveyQuestion
+
+_LISTED_COMMITS = 200
+_LISTED_TASKS = MAX_TASKS + 100
+"""A whole list, and what is left of earlier ones. Home has learnt of older tasks before."""
+
+
+def resolve_folder(folder: str, environ: Mapping[str, str]) -> str:
+    """Return the real path of a folder that another machine names. A relative one is in the home folder."""
+    if not folder.strip() or "\0" in folder:
+        raise RefusedError("that is not the name of a folder")
+    return os.path.realpath(expand_home(folder if folder.startswith(("/", "~")) else f"~/{folder}", environ))
+
+
+def is_free(folder: str) -> bool:
+    return not os.path.lexists(folder) or (os.path.isdir(folder) and not os.listdir(folder))
+
+
+def fingerprint_list(path: str) -> str | None:
+    """Return None if the file cannot be read as a list."""
+    with suppress(SotError, OSError):
+        return short_hash(read_prompt_file(path)) if os.path.isfile(path) else None
+    return None
+
+
+def survey_folder(
+    home: CommHome, environ: Mapping[str, str], question: SurveyQuestion, occupants: Sequence[AgentOrShellInFolder]
+) -> Survey:
+    folder = resolve_folder(question.folder, environ)
+    survey = Survey(folder, is_free(folder), has_phone=push_settings.read_push_target(home, environ) is not None)
+    if not os.path.lexists(f"{folder}/.git"):
+        return survey
+    common = git.find_common_git_folder(folder)
+    survey = survey._replace(
+        commits=_list_newest_commits(folder, question.branch),
+        has_commits=bool(git.read_output(folder, "for-each-ref", "--count=1", "refs/heads")),
+        files=tuple(name for name in question.files if os.path.lexists(f"{folder}/{name}")),
+        list_fingerprint=fingerprint_list(f"{folder}/{question.list_path}"),
+    )
+    copy = copies.read_copy(common)
+    if copy is None:
+        return survey
+    if question.undo_commit and survey.tip and git.is_known_ancestor(folder, question.undo_commit, survey.tip):
+        survey = survey._replace(undo_blocker=undo.plan_undo(home, folder, occupants, is_for_home=True).blocker)
+    records = judging.read_current_records(common)
+    open_targets = {record.target for record in records if record.outcome is Outcome.OPEN}
+    return survey._replace(
+        open_targets=tuple(branch for branch in copy.sent if branch in open_targets or len(copy.sent) == 1),
+        home=copy.home,
+        project=copy.project,
+        own_commit_count=count_own_commits(folder, question.branch, copy.sent.get(question.branch)),
+        offer=offers.read_offers(environ).get(folder),
+        tasks=tuple(_list_tasks(home, environ, folder, records)[-_LISTED_TASKS:]),
+    )
+
+
+def count_own_commits(folder: str, branch: str, *sent: str | None) -> int:
+    """Count the commits of a copy's branch that none of the commits `sent` holds."""
+    tip = plans.read_branch_tip(folder, branch)
+    if not tip:
+        return 0
+    known = (f"^{commit}" for commit in sent if commit)
+    return int(git.read_output(folder, "rev-list", "--count", "--ignore-missing", tip, *known, "--"))
+
+
+def _list_newest_commits(folder: str, branch: str) -> tuple[str, ...]:
+    """List the commits from which a task would start. In a clone they may be those of the branch's upstream."""
+    try:
+        start = start_point.choose_start_point(folder, branch, may_fetch=False)
+    except start_point.NoBaseError:
+        return ()
+    return tuple(git.read_output(folder, "rev-list", f"--max-count={_LISTED_COMMITS}", start.commit, "--").split())
+
+
+def _list_tasks(home: CommHome, environ: Mapping[str, str], folder: str, records: TaskRecords) -> list[ServerTask]:
+    """List the tasks that have a record, and then those that have yet to start. A task keeps its id when it starts."""
+    tasks = {}
+    for record in records:
+        if record.keys:
+            task_id = record.task_id or record.id
+            tasks[task_id] = ServerTask(
+                id=task_id,
+                outcome=record.outcome,
+                changed_at=record.changed_at,
+                title=record.title,
+                name=record.name,
+                keys=record.keys,
+                folder=records.get_folder(record),
+                target=record.target,
+                result=record.result,
+            )
+    for stored in read_task_file(home, environ).tasks:
+        task = stored.task
+        if task.project == folder and task.id not in tasks:
+            tasks[task.id] = ServerTask(
+                task.id, Outcome.OPEN, task.planned_at, task.title, task.short_name, stored.keys
+            )
+    return list(tasks.values())

@@ -1,0 +1,132 @@
+"""What a project's home and its server tell each other. All that a server says is untrusted."""
+
+from __future__ import annotations
+
+from sot_tui.base.git.offers import Offer  # noqa: TC001  (decoding uses it)
+from sot_tui.base.git.task_records import Outcome  # noqa: TC001  (as above)
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.plurals import pluralize
+
+INCOMING_REFS = "refs/sot-tui/incoming"
+"""A commit travels under `INCOMING_REFS/COMMIT`, in either direction, so that no transfer moves a branch."""
+MAX_SECRET_BYTES = 512 << 10
+"""The size of all copied files that are sent. They travel in one request."""
+
+
+def name_branch_for_own_work(branch: str, tip: str) -> str:
+    return f"{branch}-kept-{tip[:7]}"
+
+
+class SurveyQuestion(NamedTuple):
+    """What home wants to know about a folder on a server."""
+
+    folder: str
+    branch: str = ""
+    files: tuple[str, ...] = ()
+    """The files that may or may not exist there."""
+    list_path: str = ""
+    undo_commit: str = ""
+    """The result of a landing that home is about to undo."""
+
+
+class ServerTask(NamedTuple):
+    """A planned task of a copy, as home records it."""
+
+    id: str
+    outcome: Outcome
+    changed_at: float
+    title: str
+    name: str
+    keys: tuple[str, ...] = ()
+    folder: str = ""
+    target: str = ""
+    result: str | None = None
+
+
+class Survey(NamedTuple):
+    """The server's answer to a `SurveyQuestion`."""
+
+    folder: str
+    """Its real path."""
+    is_free: bool = False
+    """It does not exist, or is empty."""
+    home: str | None = None
+    project: str | None = None
+    """`home` and `project` say whose copy it is. None if it is no copy."""
+    commits: tuple[str, ...] = ()
+    """The newest commits of the branch, newest first. Empty if there is no such branch."""
+    has_commits: bool = False
+    """Whether any branch has one."""
+    own_commit_count: int = 0
+    """How many commits of the branch home has not sent."""
+    files: tuple[str, ...] = ()
+    list_fingerprint: str | None = None
+    has_phone: bool = False
+    undo_blocker: str = ""
+    offer: Offer | None = None
+    tasks: tuple[ServerTask, ...] = ()
+    open_targets: tuple[str, ...] = ()
+    """The sent branches for which there is unmerged work."""
+
+    @property
+    def tip(self) -> str | None:
+        return self.commits[0] if self.commits else None
+
+
+class BranchUpdate(NamedTuple):
+    """Tells a copy where a branch is at home. Git has brought the commit before."""
+
+    folder: str
+    branch: str
+    commit: str
+    settings: tuple[tuple[str, str], ...] = ()
+    undone: tuple[str, ...] = ()
+    """The results of the landings that home has undone."""
+    sets_own_work_aside: bool = False
+
+
+class Secrets(NamedTuple):
+    """The names of what a server lacks and gets only when the user says so."""
+
+    files: tuple[str, ...] = ()
+    has_phone: bool = False
+
+    def describe(self) -> str:
+        return ", ".join((*self.files, *(["your phone's address"] if self.has_phone else [])))
+
+
+class CopyProposal(NamedTuple):
+    """Where a project is on a server, or where it could go."""
+
+    folder: str
+    is_ready: bool
+    """The copy exists, and has commits."""
+    project: str
+    branch: str
+    commit_count: int = 0
+    secrets: Secrets = Secrets()
+    has_offered_secrets: bool = False
+    has_diverged: bool = False
+
+    def describe(self) -> tuple[tuple[str, str], ...]:
+        """Say what creating the copy does, as labels and texts."""
+        return (
+            ("Creates", "A repository there, which sot-tui keeps up to date from here."),
+            ("Sends", f"Your {self.branch}, with {pluralize(self.commit_count, 'commit')}; later, its new ones."),
+            ("Also", "Your name and address for commits, and the project's commands, for you to approve there."),
+            ("Not sent", "Uncommitted and ignored files, other branches, and keys."),
+        )
+
+
+class Arrival(NamedTuple):
+    """A fetched landing, as computed at home."""
+
+    title: str
+    facts: tuple[tuple[str, str], ...]
+    commit: str
+    blocker: str = ""
+    """Why the branch cannot move now."""
+    is_outdated: bool = False
+    """The branch has moved since, so the tasks must land again."""
+    has_landed: bool = False
+    """The branch had it already, as when the connection broke at the last attempt."""

@@ -1,0 +1,143 @@
+"""`sot-tui merge` for another machine. If the work is in the copy of a project here, it lands on the branch here."""
+
+from __future__ import annotations
+
+import os
+from contextlib import chdir, suppress
+
+from sot_tui.base import options, user_input
+from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
+from sot_tui.base.jsonline import get_str
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
+from sot_tui.caller import identity
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.servers import links, sending
+from sot_tui.servers.fetching import FetchedOffer
+from sot_tui.servers.values import SurveyQuestion
+from sot_tui.verbs.machines import sent_projects
+from sot_tui.verbs.machines.on_machine import run_on_remote_machine
+from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.verbs.shared.planned.question import ask
+from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells
+from sot_tui.verbs.worktree.merge_plan_text import print_plan
+from sot_tui.work.merges import plan as plans
+from sot_tui.work.merges.context import MergeContext
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sot_tui.base.git.offers import Offer
+    from sot_tui.servers.connection import Server
+    from sot_tui.servers.links import Link
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+_MAX_LANDINGS = 3
+"""How often the tasks land again if the branch here keeps moving."""
+
+
+def merge_on_machine(
+    machine: RemoteMachine, argv: list[str], args: options.ParsedArgs, merge_here: Callable[[list[str]], int]
+) -> int:
+    """Run `merge` with these valid arguments for a machine, and return the exit code. Raises SotError."""
+    if any(link.machine == machine.name for link in links.read_links(os.environ)):
+        try:
+            with sent_projects.open_server(get_current_comm_home(), machine.name) as server:
+                if link := _find_link(server, args):
+                    return _ServerMerge(server, link, machine, argv, args).run(merge_here)
+        except OSError as error:
+            raise RefusedError(describe_error(error)) from error
+    code = run_on_remote_machine(machine, ["merge", *argv])
+    if code == ExitCode.FAILED and args.has_option("--passed", "--undo") and not args.positionals:
+        print_stderr(
+            f"note: this ran in the home folder of {machine.name}, and not in its projects. "
+            "Name the agents, or run it in a project that you have sent there"
+        )
+    return code
+
+
+def _find_link(server: Server, args: options.ParsedArgs) -> Link | None:
+    """Return the link of the first named agent's project, or else of the current one. None if there is none."""
+    with suppress(SotError):  # the command itself then says what is wrong
+        if not args.positionals:
+            return sending.require_link(identity.get_working_folder(), server.name)
+        agent = server.engine.send_request("tui.agent", name=user_input.parse_handle(args.positionals[0]))
+        return links.find_link_of_copy(os.environ, server.name, get_str(agent, "folder"))
+    return None
+
+
+def _without_target(argv: list[str]) -> list[str]:
+    words = (word for before, word in zip(["", *argv], argv, strict=False) if before != "--into")
+    return [word for word in words if word.partition("=")[0] != "--into"]
+
+
+class _ServerMerge:
+    """One run of the command: send the newest commits, land in the copy, fetch, and fast-forward."""
+
+    def __init__(
+        self, server: Server, link: Link, machine: RemoteMachine, argv: list[str], args: options.ParsedArgs
+    ) -> None:
+        self._server = server
+        self._link = link
+        self._machine = machine
+        self._args = args
+        self._may_ask = os.isatty(0) and not args.has_option("--yes")
+        into = args.values_by_option_name.get("--into", "")
+        is_local_branch = bool(into and plans.read_branch_tip(link.project, into))
+        self._target = into if is_local_branch else ""
+        self._new_branch = "" if is_local_branch else into
+        self._argv = _without_target(argv) if self._new_branch else argv
+
+    def run(self, merge_here: Callable[[list[str]], int]) -> int:
+        if self._args.has_option("--undo"):
+            return self._undo(merge_here)
+        if self._args.has_option("--dry-run"):
+            print_stderr(f"note: a dry run sends no commit, so it builds on what {self._server.name} has")
+            return self._run_there()
+        for _ in range(_MAX_LANDINGS):
+            sent_projects.send_targets(self._server, self._link, self._target, may_ask=self._may_ask)
+            earlier = self._read_offer()
+            code = self._run_there()
+            if self._read_offer() in (None, earlier):
+                return code
+            if self._fetch():
+                return code
+        raise RefusedError("The branch here keeps moving, so nothing has landed. Try again")
+
+    def _run_there(self) -> int:
+        return run_on_remote_machine(self._machine, ["merge", *self._argv], self._link.copy)
+
+    def _read_offer(self) -> Offer | None:
+        return sending.survey_copy(self._server, self._link, SurveyQuestion(self._link.copy)).offer
+
+    def _fetch(self) -> bool:
+        """Show what has arrived, ask, and land it. Return False if it has to land again on the server first."""
+        home = self._server.home
+        context = MergeContext(
+            home,
+            lambda: list_running_agents_and_shells(home),
+            end_row=lambda _: None,
+            on_output=lambda _: None,
+            requester=f"the user (pid {home.procs.pid()})",
+        )
+        arrival = FetchedOffer(context, self._server, self._link, self._new_branch).describe()
+        print_plan(arrival.title, arrival.facts)
+        if arrival.is_outdated or arrival.has_landed:
+            return arrival.has_landed
+        waits = f"The work waits on {self._server.name}; run this again to fetch it"
+        if arrival.blocker:
+            raise RefusedError(f"{arrival.blocker}. {waits}")
+        if self._may_ask and not ask("Go ahead?"):
+            raise RefusedError(f"Cancelled. {waits}")
+        # The user may have taken long, so both sides are read again.
+        print_result(
+            sanitize_line(FetchedOffer(context, self._server, self._link, self._new_branch).land(arrival.commit))
+        )
+        return True
+
+    def _undo(self, merge_here: Callable[[list[str]], int]) -> int:
+        """Withdraw what waits to be fetched. What has landed is undone here, which also tells the server."""
+        if self._read_offer():
+            return self._run_there()
+        with chdir(self._link.project):
+            return merge_here([word for word in self._argv if word in {"--undo", "--dry-run", "--yes"}])

@@ -1,0 +1,72 @@
+"""Finds where a planned `spawn` runs: here, in a server's own folder, or in the copy of a project that is sent."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
+from sot_tui.caller import identity
+from sot_tui.servers import links, plan_warnings
+from sot_tui.verbs.machines import remote_spawn, sent_projects
+from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
+from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from sot_tui.base.options import ParsedArgs
+    from sot_tui.caller.spawning import SpawnRequest
+    from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.verbs.shared.planned.connection import Plan, PlanConnection
+
+
+class Place(NamedTuple):
+    root: str
+    """The folder that the request names. For a project that is sent, it is the one here."""
+    is_sent: bool = False
+    copy: str | None = None
+    """The sent project's folder on the server. None for a dry run, which creates none."""
+
+
+def find_place(
+    home: CommHome, connection: PlanConnection, request: SpawnRequest, args: ParsedArgs, *, may_ask: bool
+) -> Place:
+    """A machine without a folder gets the current project, and one's copy stands for that project. Raises SotError."""
+    session = connection.engine
+    if not isinstance(session, RemoteDaemonConnection):
+        return Place(os.path.abspath(request.folder))
+    machine = session.machine.name
+    root = identity.get_working_folder()
+    if request.folder:
+        there, _ = remote_spawn.resolve_remote_folder_and_args(session, request)
+        own = links.find_own_folder(os.environ, machine, there)
+        if own is None:
+            return Place(there)
+        root = own
+    if args.has_option("--dry-run", "--show"):
+        return Place(root, is_sent=True)
+    try:
+        with sent_projects.open_server(home, machine) as server:
+            link = sent_projects.prepare_copy(server, root, may_ask=may_ask)
+    except OSError as error:
+        raise RefusedError(describe_error(error)) from error
+    connection.renew()
+    return Place(root, is_sent=True, copy=link.copy)
+
+
+def warn_of_clone(home: CommHome, machine: str, plan: Plan, list_file: str) -> list[PlanWarning]:
+    """Say what a server's own folder lacks, if it is a clone of the current project."""
+    folder = identity.get_working_folder()
+    top = git.read_output_or_empty(folder, "rev-parse", "--show-toplevel")
+    if not (top and plan.tasks and plan.tasks[0].has_worktree):
+        return []
+    task = plan.tasks[0]
+    list_path = os.path.relpath(os.path.realpath(list_file), top) if os.path.isfile(list_file) else ""
+    try:
+        with sent_projects.open_server(home, machine) as server:
+            return plan_warnings.warn_of_clone(server, folder, task.project, task.base, list_path)
+    except (SotError, OSError) as error:
+        print_stderr(sanitize_line(f"note: whether {machine} has your commits is not known: {describe_error(error)}"))
+        return []
