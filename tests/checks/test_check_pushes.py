@@ -3,10 +3,11 @@
 import pytest
 
 from sot_tui.agents.report import IDLE, WORKING
+from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.checks.pushes import LONGEST_TURN_SECS, LONGEST_WAIT_SECS, QUIET_SECS, CheckPushes
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Absence, Continuation, PromptQueue, ServiceFailure
+from sot_tui.fleet.values import Absence, Continuation, PromptQueue, ServiceFailure, StartedTask
 from sot_tui.notify.engine_pushes import PushQueueState
 from sot_tui.notify.unhooked_needs import list_checked_sessions
 from tests.planned.stand_ins import AGENT, CHECKING, FAILS, FINISHED, NOW, PASS, at_limit, make_fleet, make_task
@@ -16,6 +17,7 @@ pytestmark = pytest.mark.guard
 CONTINUES = PromptQueue(continuation=Continuation())
 NIGHT = Absence(NOW - 30000, NOW)
 AWAY = {"is_away": True, "absence": Absence(NIGHT.since)}
+ASKS = {"turn_end": TurnEnd(answer_end="SITREP-QUESTION: Per line or per order?", has_question=True)}
 
 
 def push(*steps):
@@ -89,3 +91,19 @@ def test_turn_in_a_shared_folder_is_pushed_by_its_hook_and_its_check_only_if_it_
     assert list_checked_sessions(alone)
     assert not list_checked_sessions(shared)
     assert push((shared, NOW), (alone, NOW)) == pushed
+
+
+@pytest.mark.parametrize("away", [{}, AWAY], ids=["present", "away"])
+def test_question_is_pushed_once_and_before_its_check_ends(away):
+    planned = {"started_tasks": {AGENT: StartedTask("task:tax")}} | away
+    steps = ((make_fleet(check=ASKS | check, **planned), FINISHED + 1) for check in (CHECKING, CHECKING, {}))
+    assert push(next(steps)) == ["Asks: Per line or per order?"]
+    assert push(*steps) == ["Asks: Per line or per order?"]
+
+
+def test_summary_says_who_asks_what():
+    fleet = add_passed_task(make_fleet(check=ASKS, **AWAY))
+    *_, summary = CheckPushes("box", FINISHED).queue(PushQueueState(), fleet, NOW, UserMarks).waiting
+    counts, question = summary.body.splitlines()
+    assert "1 passed" in counts
+    assert question.endswith("tax asks: Per line or per order?")

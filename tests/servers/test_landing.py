@@ -6,6 +6,7 @@ import json
 import pytest
 
 from tests.planned.night import git
+from tests.servers.two_machines import CUTS
 
 pytestmark = pytest.mark.slow
 
@@ -118,18 +119,20 @@ def test_server_can_neither_get_nor_move_a_branch_that_it_was_not_sent(pair):
 
 @pytest.mark.guard
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("side", ["request", "reply"])
-def test_work_lands_once_whichever_step_of_landing_is_cut(pair, side):
-    pair.finish_night("one", "two")
-    pair.commit("between")
-    for step in itertools.count(1):
+@pytest.mark.parametrize(("side", "first", "stride"), CUTS)
+def test_work_lands_once_whichever_step_of_landing_is_cut(pair, side, first, stride):
+    for step in itertools.count(first, stride):
+        name = f"night{step}"
+        pair.finish_night(name)
+        pair.commit(f"day{step}")
         pair.cut_link_at(step, side)
         pair.merge("--passed", "--squash", code=None)
-        if "one" not in pair.list_files():
-            assert pair.list_worktrees() == ["touch-one", "touch-two"]
         if not pair.was_link_cut:
             break
+        if name not in pair.list_files():
+            assert pair.list_worktrees() == [f"touch-{name}"]
+        pair.merge("--passed", "--squash", code=None)
+        assert count_commits_with(pair, name) == 1
+        assert (pair.list_worktrees(), pair.get_tip(at=pair.copy)) == ([], pair.get_tip())
+        assert "already merged" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
     assert step > 10
-    assert [count_commits_with(pair, name) for name in ("one", "two", "between")] == [1, 1, 1]
-    assert (pair.list_worktrees(), pair.get_tip(at=pair.copy)) == ([], pair.get_tip())
-    assert "already merged" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)

@@ -6,7 +6,10 @@ import time
 
 import pytest
 
+from tests.compat.release import install
 from tests.planned.night import git
+from tests.servers.two_machines import CUTS, run_in_project
+from tests.support.second_machine import SYSTEM_PATH
 
 pytestmark = pytest.mark.slow
 
@@ -155,18 +158,36 @@ def test_restricted_key_gets_one_sentence_and_creates_nothing(pair):
     assert not pair.copy.exists()
 
 
+@pytest.mark.timeout(300)
+def test_server_of_an_earlier_release_gets_one_sentence_and_creates_nothing(other_machines, night, tmp_path):
+    atlas = other_machines.add("atlas")
+    commands = install("473d09c", tmp_path)
+    atlas.set_login(PATH=f"{commands}:{SYSTEM_PATH}")
+    (night.project / "TODO.md").write_text("- [ ] touch one\n")
+    (sentence,) = run_in_project(
+        night, night.project, "--on", "atlas", "spawn", "--tasks", "TODO.md"
+    ).stderr.splitlines()
+    assert "sot-tui machine add atlas" in sentence
+    assert not (atlas.home / "shop").exists()
+
+
 @pytest.mark.guard
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("side", ["request", "reply"])
-def test_list_is_planned_once_whichever_step_of_sending_is_cut(pair, side):
-    pair.commit("unpushed")
-    pair.write_list("one", "two")
-    for step in itertools.count(1):
+@pytest.mark.parametrize(("side", "first", "stride"), CUTS)
+def test_list_is_planned_once_whichever_step_of_sending_is_cut(pair, side, first, stride):
+    for step in itertools.count(first, stride):
+        name = f"shop{step}"
+        pair.project = pair.night.add_project(name)
+        pair.write_list("one", "two")
         pair.cut_link_at(step, side)
         pair.plan("--when", LATER, code=None)
         if not pair.was_link_cut:
             break
-    assert step > 4
-    assert sorted(pair.there.states()) == ["touch-one", "touch-two"]
-    assert pair.get_tip(at=pair.copy) == pair.get_tip()
-    assert [path.name for path in pair.atlas.home.glob("*shop*")] == ["shop"]
+        pair.plan("--when", LATER, code=None)
+        assert sorted(task for task in pair.there.lines() if task.startswith(f"{name}/")) == [
+            f"{name}/touch-one",
+            f"{name}/touch-two",
+        ]
+        assert pair.get_tip(at=pair.atlas.home / name) == pair.get_tip()
+        assert list(pair.atlas.home.glob(f"{name}*")) == [pair.atlas.home / name]
+    assert step > 8

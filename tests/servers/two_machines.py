@@ -4,9 +4,24 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.planned.night import CHECK, Night, git
 from tests.support.forking import preloaded
 from tests.support.polling import until
+
+CUTS = [
+    ("reply", 1, 4),
+    ("request", 3, 4),
+    pytest.param("request", 1, 1, marks=pytest.mark.stress),
+    pytest.param("reply", 1, 1, marks=pytest.mark.stress),
+]
+"""The side that a cut loses, the first step that is cut, and the distance to the next. All steps take ten minutes."""
+
+
+def run_in_project(night, project, *args):
+    command = [night.machine.commands / "sot-tui", *args]
+    return preloaded.run(command, cwd=project, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
 
 
 class TwoMachines:
@@ -29,12 +44,9 @@ class TwoMachines:
 
     def run(self, *args, code=0):
         """Run `sot-tui` in the laptop's project, and return all that it prints. With `code=None`, any code is fine."""
-        command = [self.night.machine.commands / "sot-tui", *args]
-        streams = {"stdin": subprocess.DEVNULL, "capture_output": True}
-        result = preloaded.run(command, cwd=self.project, text=True, check=False, **streams)
+        result = run_in_project(self.night, self.project, *args)
         assert code in {None, result.returncode}, result
         assert "internal error" not in result.stderr, result
-        self.last_code = result.returncode
         return result.stdout + result.stderr
 
     def ask(self, command, **fields):
