@@ -13,8 +13,8 @@ from tests.support.polling import until
 CUTS = [
     ("reply", 1, 4),
     ("request", 3, 4),
-    pytest.param("request", 1, 1, marks=pytest.mark.stress),
-    pytest.param("reply", 1, 1, marks=pytest.mark.stress),
+    pytest.param("request", 1, 1, marks=[pytest.mark.torture, pytest.mark.daemon]),
+    pytest.param("reply", 1, 1, marks=[pytest.mark.torture, pytest.mark.daemon]),
 ]
 """The side that a cut loses, the first step that is cut, and the distance to the next. All steps take ten minutes."""
 
