@@ -37,6 +37,8 @@ class LastUsedAgentAndArguments(NamedTuple):
     """Whether the user chose the agents' sandboxes for the last plan. No other start uses this."""
     passed_trials: tuple[str, ...] = ()
     """The agents and modes that have run the project's check in a trial."""
+    machine: str = ""
+    """The server that got the project's last list, or "" if that ran here."""
 
 
 def read_start_defaults(home: CommHome, environ: Mapping[str, str], root: str) -> LastUsedAgentAndArguments:
@@ -77,6 +79,12 @@ def save_sandbox_choice(home: CommHome, environ: Mapping[str, str], root: str, *
         _change_project_defaults(home, environ, root, lambda old: old._replace(sandbox=is_chosen))
 
 
+def save_machine_choice(home: CommHome, environ: Mapping[str, str], root: str, machine: str) -> None:
+    """Raises SotError."""
+    if read_start_defaults(home, environ, root).machine != machine:
+        _change_project_defaults(home, environ, root, lambda old: old._replace(machine=machine))
+
+
 def save_passed_trial(home: CommHome, environ: Mapping[str, str], root: str, trial: str) -> None:
     """Raises SotError."""
     _change_project_defaults(home, environ, root, lambda old: old._replace(passed_trials=(*old.passed_trials, trial)))
@@ -100,6 +108,8 @@ def _change_project_defaults(
             entry["sandbox"] = True
         if defaults.passed_trials:
             entry["passed_trials"] = sorted(set(defaults.passed_trials))
+        if defaults.machine:
+            entry["machine"] = defaults.machine
         projects[key] = entry
         recent = dict(list(projects.items())[-MAX_PROJECTS:])
         _open_file(home, environ).write_or_raise_user_error({"projects": recent})
@@ -122,6 +132,7 @@ def _parse_project_defaults(entry: object) -> LastUsedAgentAndArguments:
         fields.get("worktree") is True,
         fields.get("sandbox") is True,
         decode_stored_or_none(tuple[str, ...], fields.get("passed_trials")) or (),
+        jsonline.get_str(fields, "machine"),
     )
 
 

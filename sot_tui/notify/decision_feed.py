@@ -271,4 +271,4 @@ def _describe_push_decision(decision: LoggedPushDecision) -> tuple[str, bool]:
         case PushOutcome.OVER_LIMIT:
             return f"{subject} will come in a digest, to stay within the server's limit ({reason})", True
         case PushOutcome.SENT:
-            return f"{subject} was pushed ({reason})", True
+            return f"{subject} was sent to your phone ({reason})", True

@@ -161,8 +161,13 @@ def _is_unchecked_question(agent: AgentView, need: AttentionItem, now: float) ->
     """Return whether a turn has ended with a question that its task's phase will not push, since no check follows."""
     if need.why is AttentionReason.DONE or has_ended_with_question(agent, now):
         return False
+    since = need.since or now
+    check = agent.check
+    # While a stopped agent starts again, its log is not known, but its check still has that turn's question.
+    if check and check.turn_end.has_question and (check.turn_ended_at or 0.0) > since - DIALOG_DELAY_SECS:
+        return False
     # A planned task's log may have yet to show the question that its hook has recorded.
-    return not agent.task or now - (need.since or now) >= DIALOG_DELAY_SECS
+    return not agent.task or now - since >= DIALOG_DELAY_SECS
 
 
 def _should_push_without_hook(

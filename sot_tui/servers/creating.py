@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
 import shutil
+import tempfile
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers.surveying import is_free
+from sot_tui.servers.surveying import digest_file, is_free
 from sot_tui.work import copies, git
 
 if TYPE_CHECKING:
@@ -47,8 +49,11 @@ def require_copy(folder: str) -> ProjectCopy:
 
 
 def save_copied_file(folder: str, name: str, data: bytes) -> None:
-    """Store a file for the copy's worktrees, which only this user can read. An existing file stays as it is."""
-    require_copy(folder)
+    """Store a file for the copy's worktrees, which only this user can read.
+
+    It replaces only what was sent before, and not a file that was written or edited here.
+    """
+    copy = require_copy(folder)
     path = f"{folder}/{name}"
     if os.path.realpath(path) != path or ".git" in name.lower().split("/") or not name.isprintable():
         raise RefusedError(f"{name} is not a file inside the project")
@@ -58,10 +63,15 @@ def save_copied_file(folder: str, name: str, data: bytes) -> None:
         pattern = re.sub(r"[][*?\\ ]", r"\\\g<0>", name)
         with open(f"{folder}/.git/info/exclude", "a", encoding="utf-8") as rules:
             rules.write(f"\n/{pattern}\n")
-    if not os.path.lexists(path):
-        os.makedirs(os.path.dirname(path), exist_ok=True)
-        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-            file.write(data)
+    digest = hashlib.sha256(data).hexdigest()
+    if os.path.lexists(path) and digest_file(path) not in {digest, copy.files.get(name, digest)}:
+        return
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    # The draft is in the git folder, where no task could commit it.
+    with tempfile.NamedTemporaryFile(dir=f"{folder}/.git", delete=False) as draft:
+        draft.write(data)
+    os.replace(draft.name, path)
+    copies.write_copy(f"{folder}/.git", copy._replace(files={**copy.files, name: digest}))
 
 
 def save_phone_address(home: CommHome, environ: Mapping[str, str], address: str) -> None:

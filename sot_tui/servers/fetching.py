@@ -79,7 +79,7 @@ class FetchedOffer:
         """Move the branch to the commit that the user was shown, and return a sentence."""
         offer = self._offer
         if offer.new != shown_commit:
-            raise RefusedError(f"{self._server.name} offers other work now. Look again")
+            raise RefusedError(f"{self._server.name} offers other work now")
         self._require_fetched()
         common = git.find_common_git_folder(self._project)
         with locking.lock_repository(self._context, common, self._project):
@@ -124,7 +124,7 @@ class FetchedOffer:
         span = f"{offer.old}..{offer.new}"
         count = int(git.read_output(self._project, "rev-list", "--count", span))
         size = git.read_output(self._project, "diff-tree", "-r", "--shortstat", offer.old, offer.new).strip()
-        log = ("log", "--first-parent", "--reverse", "--no-show-signature", "--format=%s", span)
+        log = ("log", "--topo-order", "--reverse", "--no-show-signature", "--format=%s", span)
         subjects = git.read_output(self._project, *log).splitlines()
         unlisted = len(subjects) - _LISTED_COMMITS
         files = git.list_changed_files(self._project, offer.old, offer.new)
@@ -147,7 +147,7 @@ class FetchedOffer:
         if not (
             is_current or (self._new_branch and git.is_known_ancestor(self._project, offer.old, self._target.commit))
         ):
-            raise RefusedError(f"{self._target.name} has moved meanwhile. Look again")
+            raise RefusedError(f"{self._target.name} has moved meanwhile, so nothing has landed")
         state = self._inspect_checkout()
         if state.interrupted and not state.blocker:
             fast_forward.undo_interrupted_fast_forward(state.folder)

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.servers.connection import Server
     from sot_tui.servers.secrets import CopiedFiles
     from sot_tui.servers.sending import ProjectBranch
-    from sot_tui.servers.values import Survey
+    from sot_tui.servers.values import Secrets, Survey
 
 
 def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, survey: Survey) -> Iterator[PlanWarning]:
@@ -33,8 +33,7 @@ def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, surv
         yield PlanWarning(DIVERGED, divergence.message, branch=branch.name)
     lacking = secrets.find_lacking_secrets(server.home, files, survey)
     if any(lacking):
-        silence = ", so this night will not reach your phone" if lacking.has_phone else ""
-        yield PlanWarning(SECRETS, f"{name} lacks {lacking.describe()}{silence}")
+        yield PlanWarning(SECRETS, _describe_lacking_secrets(name, lacking, survey))
     if not lacking.has_phone:
         yield from _warn_of_phone(server, survey)
     if files.others:
@@ -45,6 +44,16 @@ def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, surv
     if start.commit != branch.commit:
         problem = f"Your {branch.name} is behind {start.name}, and {name} gets yours"
         yield PlanWarning(BASE_LACKS, problem, "Pull first if the tasks need those commits")
+
+
+def _describe_lacking_secrets(machine: str, lacking: Secrets, survey: Survey) -> str:
+    names = tuple(f"your latest {name}" if name in survey.files else name for name in lacking.files)
+    effects = []
+    if names:
+        effects.append("checks may fail")
+    if lacking.has_phone:
+        effects.append("this night will not reach your phone")
+    return f"{machine} lacks {lacking._replace(files=names).describe()}, so {' and '.join(effects)}"
 
 
 def _warn_of_what_git_leaves_out(machine: str, branch: ProjectBranch) -> Iterator[PlanWarning]:

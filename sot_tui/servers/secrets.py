@@ -9,6 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links
+from sot_tui.servers.surveying import digest_file
 from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets
 from sot_tui.work import ignored_files
 
@@ -25,6 +26,7 @@ MAX_FILES = 20
 class CopiedFiles(NamedTuple):
     """The ignored files that a project copies into its worktrees."""
 
+    project: str
     sendable: tuple[str, ...]
     others: tuple[str, ...]
     """Links, and what is too large or too many, such as installed packages."""
@@ -45,14 +47,19 @@ def list_copied_files(project: str) -> CopiedFiles:
             sendable.append(name)
         else:
             others.append(name)
-    return CopiedFiles(tuple(sendable), tuple(others))
+    return CopiedFiles(project, tuple(sendable), tuple(others))
 
 
 def find_lacking_secrets(home: CommHome, files: CopiedFiles, survey: Survey) -> Secrets:
     """A phone's address that needs a token is not offered, since a server can only get that from its environment."""
     target = push_settings.read_push_target(home, os.environ)
     lacks_phone = target is not None and not target.token and not survey.has_phone
-    return Secrets(tuple(name for name in files.sendable if name not in survey.files), lacks_phone)
+    outdated = {
+        name
+        for name, digest in survey.sent_files
+        if name in files.sendable and digest_file(f"{files.project}/{name}") != digest
+    }
+    return Secrets(tuple(name for name in files.sendable if name in outdated or name not in survey.files), lacks_phone)
 
 
 def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:

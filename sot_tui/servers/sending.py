@@ -178,6 +178,9 @@ def send_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_w
 
 def send_targets(server: Server, link: Link, name: str = "", *, sets_own_work_aside: bool = False) -> None:
     """Send the branch `name`, or else those of the sent branches on which the copy's open tasks will land."""
+    is_new = name and not plans.read_branch_tip(link.project, name)
+    if is_new and not server.survey(SurveyQuestion(link.copy, name)).commits:
+        raise RefusedError(f"There is no branch {name}. You can put the work on a new one once it has arrived here")
     names = [name] if name else survey_copy(server, link, SurveyQuestion(link.copy)).open_targets
     for target in names:
         if (name or target in link.branches) and plans.read_branch_tip(link.project, target):

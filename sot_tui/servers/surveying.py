@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 from contextlib import suppress
 
@@ -52,6 +53,14 @@ def fingerprint_list(path: str) -> str | None:
     return None
 
 
+def digest_file(path: str) -> str | None:
+    """Return None if it is no plain file, or cannot be read."""
+    if os.path.isfile(path) and not os.path.islink(path):
+        with suppress(OSError), open(path, "rb") as file:
+            return hashlib.file_digest(file, "sha256").hexdigest()
+    return None
+
+
 def survey_folder(
     home: CommHome, environ: Mapping[str, str], question: SurveyQuestion, occupants: Sequence[AgentOrShellInFolder]
 ) -> Survey:
@@ -75,6 +84,9 @@ def survey_folder(
     open_targets = {record.target for record in records if record.outcome is Outcome.OPEN}
     return survey._replace(
         open_targets=tuple(branch for branch in copy.sent if branch in open_targets or len(copy.sent) == 1),
+        sent_files=tuple(
+            (name, digest) for name, digest in copy.files.items() if digest_file(f"{folder}/{name}") == digest
+        ),
         home=copy.home,
         project=copy.project,
         own_commit_count=count_own_commits(folder, question.branch, copy.sent.get(question.branch)),

@@ -60,6 +60,8 @@ class Survey(NamedTuple):
     own_commit_count: int = 0
     """How many commits of the branch home has not sent."""
     files: tuple[str, ...] = ()
+    sent_files: tuple[tuple[str, str], ...] = ()
+    """The name and digest of each file that is still as home has sent it."""
     list_fingerprint: str | None = None
     has_phone: bool = False
     undo_blocker: str = ""

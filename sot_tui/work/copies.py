@@ -24,6 +24,8 @@ class ProjectCopy(NamedTuple):
     """The commit that was last sent, by branch. What a branch has beyond that is the server's own work."""
     settings: Mapping[str, str] = MappingProxyType({})
     """The git settings that were last sent. One that has another value now was chosen here, and stays."""
+    files: Mapping[str, str] = MappingProxyType({})
+    """The digest of each copied file as it was last sent. One that has another now was edited here, and stays."""
 
 
 def _open_file(common: str) -> JsonFile:

@@ -188,7 +188,7 @@ async def test_each_new_hook_decision_is_an_event_line_and_earlier_ones_are_not(
         assert list_open_files_below(kept)
         assert [(each.topic, each.succeeded, each.text) for each in lines] == [
             (EventTopic.UNPUSHED, True, "claude-code Stop: no push (continuation)"),
-            (EventTopic.PUSH, True, "“Api␛[2J” was pushed (turn finished)"),
+            (EventTopic.PUSH, True, "“Api␛[2J” was sent to your phone (turn finished)"),
             (EventTopic.PUSH, False, "“Docs” was not delivered (turn finished)"),
         ]
     assert not list_open_files_below(kept)
@@ -468,7 +468,7 @@ async def test_changed_quiet_hours_apply_without_a_restart(
         assert topic.requests == []
         set_up("")
         await eventually(lambda: topic.requests, "the digest")
-        await until_said(one, "was pushed (quiet hours are over)")
+        await until_said(one, "was sent to your phone (quiet hours are over)")
     assert [each.headers["title"].partition(" · ")[0] for each in topic.requests] == [
         "2 notifications held back in quiet hours"
     ]
@@ -497,7 +497,7 @@ async def test_read_only_engine_also_shows_the_decisions(comm_home: Path) -> Non
         assert decision_log.log_engine_push_result(
             home, base, engine_pushes.MAIL, notice, PushSendResult(delivered=True)
         )
-        await until_said(one, "“T” was pushed (mail to the operator)")
+        await until_said(one, "“T” was sent to your phone (mail to the operator)")
 
 
 @pytest.mark.slow

@@ -51,7 +51,7 @@ def log(short_tmp_path: Path) -> Log:
 
 
 def sent(*titles: str) -> list[str]:
-    return [f"“{title}” was pushed (why)" for title in titles]
+    return [f"“{title}” was sent to your phone (why)" for title in titles]
 
 
 def test_follower_reports_each_new_line_once_and_no_history(log: Log) -> None:
@@ -198,26 +198,30 @@ def line(**said: object) -> bytes:
     ("data", "words"),
     [
         (line(), ("pi stop: no push (r)", True, False)),
-        (line(outcome=SEND, title="T"), ("“T” was pushed (r)", True, True)),
-        (line(outcome=SEND), ("pi stop was pushed (r)", True, True)),
+        (line(outcome=SEND, title="T"), ("“T” was sent to your phone (r)", True, True)),
+        (line(outcome=SEND), ("pi stop was sent to your phone (r)", True, True)),
         (line(outcome=SEND, reason="r (send failed)"), ("pi stop was not delivered (r)", False, True)),
         (
             line(outcome=SEND, reason="r (held back: quiet hours)"),
             ("pi stop is held back until the quiet hours are over (r)", True, True),
         ),
-        (line(outcome=SEND, reason="r (enriched)"), ("pi stop was pushed (r)", True, True)),
+        (line(outcome=SEND, reason="r (enriched)"), ("pi stop was sent to your phone (r)", True, True)),
         (
             line(outcome=SEND, reason="r (enrichment failed: helper unavailable)"),
-            ("pi stop was pushed (r)", True, True),
+            ("pi stop was sent to your phone (r)", True, True),
         ),
         (
             line(outcome=SEND, reason="r (enrichment failed: helper timed out)"),
-            ("pi stop was pushed (r; in the agent's own words, not in one sentence: helper timed out)", True, True),
+            (
+                "pi stop was sent to your phone (r; in the agent's own words, not in one sentence: helper timed out)",
+                True,
+                True,
+            ),
         ),
-        (line(outcome=SEND, title="a\x1b]0;b\x07"), ("“a␛]0;b␇” was pushed (r)", True, True)),
+        (line(outcome=SEND, title="a\x1b]0;b\x07"), ("“a␛]0;b␇” was sent to your phone (r)", True, True)),
         (
             line(harness=engine_pushes.HARNESS, event=engine_pushes.MAIL, outcome=SEND, title="T"),
-            ("“T” was pushed (r)", True, True),
+            ("“T” was sent to your phone (r)", True, True),
         ),
         *(
             (
@@ -242,7 +246,7 @@ def line(**said: object) -> bytes:
         ),
         (line(outcome=SEND, dry_run=True), ("a rehearsal of pi stop: nothing was sent (r)", True, False)),
         (line(dry_run=True), ("a rehearsal of pi stop: nothing was sent (r)", True, False)),
-        (line(outcome=SEND, dry_run="yes"), ("pi stop was pushed (r)", True, True)),
+        (line(outcome=SEND, dry_run="yes"), ("pi stop was sent to your phone (r)", True, True)),
         (line(reason=7), None),
         (b"[]", None),
         (b"", None),

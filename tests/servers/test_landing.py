@@ -37,6 +37,7 @@ def test_two_nights_land_here_and_a_landing_can_be_undone(pair):
     assert "three" in pair.list_files()
     pair.atlas.project = pair.copy
     assert "Undo it there" in pair.atlas.run_engine_command("plan_merge_undo", folder=str(pair.copy))["fault"]
+    assert "On atlas: “touch three”" in pair.run("merge", "--undo", "--dry-run")
     assert "Its tasks are back on atlas" in pair.run("merge", "--undo")
     assert (pair.get_tip(), pair.get_tip(at=pair.copy), pair.list_worktrees()) == (before, before, ["touch-three"])
     assert "already started as shop/touch-three@atlas" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)

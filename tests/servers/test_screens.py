@@ -54,6 +54,13 @@ def test_plan_asks_for_the_folder_the_secrets_and_the_commands_and_then_runs_on_
     }
     assert not (pair.project.parent / "worktrees").exists()
 
+    pair.write_list("one", "two", "three")
+    window.press("n")
+    window.wait_for_text("Start an agent in shop")
+    window.type("TODO.md")
+    window.press("C-s")
+    window.wait_for_text("atlas: Plan 1 task in shop?")
+
 
 @pytest.mark.guard
 def test_plan_cannot_start_here_while_the_server_is_being_asked(pair, window):
@@ -78,6 +85,7 @@ def test_work_waits_to_be_fetched_and_lands_again_after_the_branch_has_moved(pai
     reply(window, "Land the work from atlas on main?", "Escape")
     window.wait_for_text_gone("Land the work")
     window.wait_for_text("M fetch ")
+    assert "1 to fetch" in window.text().splitlines()[0]
     assert (pair.list_files(), pair.list_worktrees()) == (set(), ["touch-one"])
 
     pair.commit("meanwhile")

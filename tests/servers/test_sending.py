@@ -9,6 +9,7 @@ import pytest
 from tests.compat.release import install
 from tests.planned.night import git
 from tests.servers.two_machines import CUTS, run_in_project
+from tests.support.polling import until
 from tests.support.second_machine import SYSTEM_PATH
 
 pytestmark = pytest.mark.slow
@@ -58,7 +59,7 @@ def test_servers_own_folder_is_never_taken(pair):
 
 
 @pytest.mark.guard
-def test_secrets_travel_only_when_asked_and_replace_nothing(pair):
+def test_secrets_travel_only_when_asked_and_replace_no_edit_there(pair):
     pair.night.machine.write(".config/sot/ntfy-url", TOPIC)
     pair.night.machine.write("../config/sot/ntfy-url", TOPIC)
     pair.write_list("one")
@@ -74,8 +75,32 @@ def test_secrets_travel_only_when_asked_and_replace_nothing(pair):
     assert [path.read_text() for path in pair.atlas.folder.rglob("ntfy-url")] == [TOPIC]
 
     (pair.project / ".env").write_text("KEY=2\n")
-    assert pair.ask("send_secrets", secrets=secrets)["good"]
+    pair.write_list("two")
+    assert "atlas lacks your latest .env" in pair.plan("--when", LATER)
     assert (pair.copy / ".env").read_text() == "KEY=1\n"
+    assert pair.ask("send_secrets", secrets=secrets)["good"]
+    assert (pair.copy / ".env").read_text() == "KEY=2\n"
+
+    (pair.copy / ".env").write_text("KEY=there\n")
+    (pair.project / ".env").write_text("KEY=3\n")
+    assert pair.ask("propose_copy")["proposal"]["secrets"] == {}
+    assert pair.ask("send_secrets", secrets=secrets)["good"]
+    assert (pair.copy / ".env").read_text() == "KEY=there\n"
+
+
+def test_uncommitted_file_that_a_task_names_is_attached_and_sent_with_the_plan(pair):
+    pair.send_project()
+    (pair.project / "SPEC.md").write_text("Round per line\n")
+    request = {"tasks": [], "source": {"text": "- touch one\n- cat SPEC.md\n"}, "attach_files": True}
+    assert "SPEC.md" not in str(pair.ask("plan_tasks", preview=True, **request)["warnings"])
+    assert not list(pair.atlas.folder.rglob("SPEC.md"))
+
+    assert pair.ask("plan_tasks", **request)["good"]
+    (copy,) = pair.atlas.folder.rglob("SPEC.md")
+    assert copy.read_text() == "Round per line\n"
+    heard = pair.atlas.home / "heard"
+    until(lambda: str(copy) in heard.read_text(), heard.read_text)
+    assert heard.read_text().count("Your worktree lacks") == 1
 
 
 @pytest.mark.guard

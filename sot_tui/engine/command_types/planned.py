@@ -45,6 +45,8 @@ class TaskPlan(CommandResult):
     """Once `CountTrials` gives another number, a new preview has more to say."""
     code: str = ""
     """`REPLY_LOST` if the tasks may have been stored all the same."""
+    last_machine: str = ""
+    """In the preview of a list: the server that got the project's last one."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -100,6 +102,8 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """Plan in the project's copy on the machine of this name. Unless it is a preview, the base is sent first."""
     earlier_lines: tuple[tuple[str, str, str], ...] = ()
     """For a copy: the key, state and name of each of the list's tasks that has run at home."""
+    attachment_notes: tuple[tuple[int, str], ...] = ()
+    """For a copy: the text with which home has attached files to a task, by its line or else its position."""
 
 
 @frozen

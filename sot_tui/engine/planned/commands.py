@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, permission_modes
+from sot_tui.agents.prompts.syntax import list_attachments
 from sot_tui.base.config import SettingSource
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.base.text import sanitize_line
+from sot_tui.caller import start_defaults
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import (
     CancelTask,
@@ -127,6 +129,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             trials.retire_old_failures(project, report.subject)
             warnings = (*report.warnings, *warnings, *trials.list_warnings(project, choice))
         running_trials = len(trials.list_running(project)) + report.is_on_trial
+    await context.in_thread(_remember_machine, core, command, project)
     tasks = [one.task for one in stored]
     shown = tasks[command.shown - 1] if 0 < command.shown <= len(tasks) else None
     return TaskPlan(
@@ -144,6 +147,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         can_allow_check=choice.can_allow_check,
         base=report.description,
         running_trials=running_trials,
+        last_machine=await context.in_thread(_read_last_machine, core, command, project),
     )
 
 
@@ -154,7 +158,6 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
     if command.in_place and command.source is None:
         raise RefusedError("a task for another machine needs a new worktree")
     core = context.core
-    command = replace(command, attach_files=False)
     await context.get(OutcomeTracker).catch_up()
     async with _open_store(context) as store:
         draft = await context.in_thread(partial(planning.draft_plan, core, core.environ, command, store.contents))
@@ -162,8 +165,31 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
         return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
     tasks = tuple(task._replace(text=task.title) for task in draft.tasks)
     here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
-    forwarded = replace(command, root=tasks[0].root, source=draft.source, earlier_lines=draft.earlier_lines)
-    return await run_in_worker(context, TaskPlan, forwarded, draft=here)
+    forwarded = replace(
+        command,
+        root=tasks[0].root,
+        source=draft.source,
+        earlier_lines=draft.earlier_lines,
+        attach_files=False,
+        attachment_notes=draft.attachment_notes,
+    )
+    tags = sorted({attachment.tag for task in draft.tasks for attachment in list_attachments(task.text)})
+    plan = await run_in_worker(context, TaskPlan, forwarded, draft=here, attachment_tags=tags)
+    await context.in_thread(_remember_machine, core, command, tasks[0].project)
+    return plan
+
+
+def _remember_machine(core: EngineCore, command: PlanTasks, project: str) -> None:
+    if command.source is not None and not command.preview:
+        with suppress(SotError):  # the list is planned all the same
+            start_defaults.save_machine_choice(core.home, core.environ, project, command.machine)
+
+
+def _read_last_machine(core: EngineCore, command: PlanTasks, project: str) -> str:
+    if command.source is not None:
+        with suppress(SotError):  # it is only a default, and the plan shows its machine
+            return start_defaults.read_start_defaults(core.home, core.environ, project).machine
+    return ""
 
 
 def _refuse_for(warnings: Sequence[PlanWarning], topics: Container[str]) -> None:

@@ -77,11 +77,11 @@ class LackingFiles:
         if self._edited and not are_attached:
             yield PlanWarning(FILES, f"The worktrees will lack your uncommitted edits of {_join(self._edited)}")
 
-    def attach(self, task: PlannedTask, store: AttachmentStore) -> PlannedTask:
-        """Give a task copies of the files that it refers to and that are not committed as they are."""
-        text = task.text
+    def attach(self, task: PlannedTask, store: AttachmentStore) -> str:
+        """Copy the files that a task refers to and that are not committed as they are. Return what to add to it."""
+        text = ""
         for name in sorted(self._by_task[task.id] & (self._uncommitted | self._edited)):
             lack = f"my latest edits of {name}" if name in self._edited else name
             text += f"\n\nYour worktree lacks {lack}. A copy: {store.add_file(f'{self._top}/{name}').tag}"
-        store.require_copies(text)
-        return task._replace(text=text)
+        store.require_copies(task.text + text)
+        return text

@@ -48,7 +48,8 @@ class DraftPlan(NamedTuple):
     source: TaskList | None = None
     """The list with its text, and its path as the agents know it."""
     earlier_lines: tuple[tuple[str, str, str], ...] = ()
-    """As in `PlanTasks`."""
+    attachment_notes: tuple[tuple[int, str], ...] = ()
+    """These two are as in `PlanTasks`."""
 
     @property
     def lines(self) -> list[int]:
@@ -99,11 +100,23 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
         warnings.insert(0, PlanWarning(HISTORY, move.sentence, move.advice))
     lacking = LackingFiles(top, request.source.path if request.source else "", tasks)
     warnings += lacking.list_warnings(are_attached=request.attach_files)
+    places = [line.line for line in report.lines if line.is_task] if report else range(len(tasks))
+    notes = dict(request.attachment_notes)
     if request.attach_files:
-        tasks = [lacking.attach(task, open_attachment_store(core)) for task in tasks]
+        store = open_attachment_store(core)
+        notes = {place: lacking.attach(task, store) for place, task in zip(places, tasks, strict=True)}
+    tasks = [task._replace(text=task.text + notes.get(place, "")) for place, task in zip(places, tasks, strict=True)]
     tasks = [offline.add_issues(task, dict(request.issues)) for task in tasks]
     keys = [task.keys for task in listed]
-    return DraftPlan(tasks, keys, tuple(warnings), report, source=request.source, earlier_lines=earlier_lines)
+    return DraftPlan(
+        tasks,
+        keys,
+        tuple(warnings),
+        report,
+        source=request.source,
+        earlier_lines=earlier_lines,
+        attachment_notes=tuple(notes.items()),
+    )
 
 
 def _find_earlier_tasks(top: str, known: TaskFileContents, missing_folders: Container[str]) -> EarlierTasks:

@@ -10,6 +10,7 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.prompts.attachments import AttachmentStore
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command
 from sot_tui.base.plurals import pluralize
@@ -19,17 +20,18 @@ from sot_tui.servers import links, plan_warnings, secrets, sending
 from sot_tui.servers.values import SurveyQuestion
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sot_tui.engine.client import PlanTasks
     from sot_tui.fleet.planned.values import PlanWarning
     from sot_tui.servers.connection import Server
     from sot_tui.servers.links import Link
     from sot_tui.servers.sending import ProjectBranch
 
-_REMEDIES_AT_HOME = {FILES: "Commit it first", SETUP: "Add it to the project's copied files here"}
-"""For the warnings about files, which only home can judge. Attaching a file would attach the server's."""
+_SETUP_REMEDY = "Add it to the project's copied files here"
 
 
-def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan) -> TaskPlan:
+def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment_tags: Sequence[str]) -> TaskPlan:
     """Return the server's plan, with what only home knows. `draft` is how the request would be planned here."""
     branch = sending.find_branch(request.root, request.base)
     link = links.find_link_of_project(os.environ, branch.project, server.name)
@@ -40,6 +42,7 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan) -> TaskPla
     question = SurveyQuestion(link.copy, branch.name, files.sendable)
     if not request.preview:
         sending.send_branch(server, link, branch)
+        _upload_attachments(server, attachment_tags)
     survey = sending.survey_copy(server, link, question)
     is_current = survey.tip == branch.commit
     forwarded = replace(
@@ -71,7 +74,7 @@ def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan
     folder = sending.propose_copy(server, branch).folder
     files = secrets.list_copied_files(branch.project)
     survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
-    about_list = (warning for warning in draft.warnings if warning.topic not in _REMEDIES_AT_HOME)
+    about_list = (warning for warning in draft.warnings if warning.topic not in {FILES, SETUP})
     return replace(
         draft,
         message=f"The first plan creates {folder} there. Only then are its agents and its set-up examined.",
@@ -81,8 +84,17 @@ def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan
 
 
 def _warn_of_files(draft: TaskPlan) -> list[PlanWarning]:
-    about_files = (warning for warning in draft.warnings if warning.topic in _REMEDIES_AT_HOME)
-    return [warning._replace(remedy=_REMEDIES_AT_HOME[warning.topic]) for warning in about_files]
+    """Only home can judge the files that the tasks refer to. The key for solving would open the server's set-up."""
+    uncommitted = (warning for warning in draft.warnings if warning.topic == FILES)
+    ignored = (warning._replace(remedy=_SETUP_REMEDY) for warning in draft.warnings if warning.topic == SETUP)
+    return [*uncommitted, *ignored]
+
+
+def _upload_attachments(server: Server, tags: Sequence[str]) -> None:
+    store = AttachmentStore(server.home.disk, os.environ)
+    for tag in tags:
+        for part in store.split_for_upload(tag, tags):
+            server.run("upload_attachment", part=part)
 
 
 def _translate_paths(request: PlanTasks, link: Link, root: str) -> PlanTasks:

@@ -43,7 +43,8 @@ def _run_command(engine: WorkerConnection, task: dict[str, Any]) -> object:
         return receiving.receive_branch(context, command.update)
     with Server(home, command.machine) as server:
         if isinstance(command, PlanTasks):
-            return forward_plan(server, command, decode_value(TaskPlan, task["draft"], lenient=True))
+            draft = decode_value(TaskPlan, task["draft"], lenient=True)
+            return forward_plan(server, command, draft, task["attachment_tags"])
         if isinstance(command, CompareWithClone):
             found = plan_warnings.warn_of_clone(server, command.root, command.clone, command.base, command.list_path)
             return CloneWarnings(tuple(found))

@@ -41,6 +41,7 @@ class ConfirmDialog(YesNoDialog[int]):
     MAX_WIDTH = 76
     SCROLLED = "confirm-body"
     NUMBERED = False
+    BACK_LABEL = "Cancel"
     EXTRA_ROWS = 0
     """Rows that a subclass needs for its own widgets."""
 
@@ -79,7 +80,7 @@ class ConfirmDialog(YesNoDialog[int]):
             ) as buttons:
                 has_last_button = self._offers_discard or bool(self._third_verb)
                 buttons.set_class(bool(self._other_verb) and has_last_button, "four", update=False)
-                yield ConfirmationButton("Cancel", "back", id="confirm-no")
+                yield ConfirmationButton(self.BACK_LABEL, "back", id="confirm-no")
                 yield self._make_button(self._verb, "confirm", "confirm-yes", 1)
                 if self._other_verb:
                     yield self._make_button(self._other_verb, "confirm_alternative", "confirm-other", 2)

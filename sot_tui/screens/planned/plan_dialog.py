@@ -139,6 +139,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self.show_plan(self.request, self.plan)
         self.run_worker(follow_trials(self.machine_state, self), group="trials", exit_on_error=False)
         self.run_worker(self._compare_with_own_project(), group="clone", exit_on_error=False)
+        if self.plan.last_machine in self._servers and not self.request.machine:
+            self._begin_changing_machine(self.plan.last_machine)
 
     async def _compare_with_own_project(self) -> None:
         self._clone_warnings = await settling.compare_with_own_project(self.machine_state, self.request, self.plan)
@@ -418,12 +420,16 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._revise(agent_by_line=tuple((line, agent) for line, agent in by_line.items() if agent))
 
     def action_machines(self) -> None:
-        self._is_changing_machine = True
-        self._run_job(self._change_machine())
+        self._begin_changing_machine()
 
-    async def _change_machine(self) -> None:
+    def _begin_changing_machine(self, server: str = "") -> None:
+        """Without a `server`, the user chooses the machine."""
+        self._is_changing_machine = True
+        self._run_job(self._change_machine(server))
+
+    async def _change_machine(self, server: str) -> None:
         try:
-            name = await settling.choose_machine(self, self._servers, self.request.machine)
+            name = server or await settling.choose_machine(self, self._servers, self.request.machine)
             if name is None:
                 return
             request = replace(self.request, machine=name)
@@ -528,7 +534,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
                     return
             else:
                 await settling.settle_in_dialog(self, warning, self.request, self._place)
-            tries_base = warning.topic in settling.PROJECT_TOPICS and bool(self.plan.base)
+            tries_base = warning.topic in settling.TOPICS_THAT_CHANGE_THE_CHECK and bool(self.plan.base)
             await self._preview(replace(self.request, try_base=tries_base))
 
     def action_confirm(self) -> None:

@@ -20,7 +20,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import MachineState
 
-PROJECT_TOPICS = frozenset({topics.SETUP, topics.CHECK, topics.BASE_FAILS})
+_PROJECT_TOPICS = frozenset({topics.SETUP, topics.CHECK, topics.BASE_FAILS})
+TOPICS_THAT_CHANGE_THE_CHECK = _PROJECT_TOPICS | {topics.SECRETS, topics.DIVERGED}
+"""Once such a warning is settled, the base is tried again."""
 
 
 class Place(NamedTuple):
@@ -61,7 +63,7 @@ async def prepare_server(screen: BaseScreen[Any], request: PlanTasks, show_step:
 
 async def settle_in_dialog(screen: BaseScreen[Any], warning: PlanWarning, request: PlanTasks, place: Place) -> None:
     """Open the dialog that settles a warning, if it has one. Raises RefusedError."""
-    if warning.topic in PROJECT_TOPICS:
+    if warning.topic in _PROJECT_TOPICS:
         await open_project_dialog(screen, place.machine, place.root)
     elif warning.topic == topics.SECRETS:
         await sending.offer_secrets_again(screen, ProposeCopy(request.root, request.machine, request.base))

@@ -12,7 +12,7 @@ from textual.widgets import Button
 from sot_tui.engine.client import CommandOutcome, FetchOffer, LandOffer
 from sot_tui.fleet.roster import get_roster
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merges import follow_up
@@ -96,6 +96,8 @@ class FetchDialog(YesNoDialog[None]):
         facts = arrival.facts if arrival else ()
         rows = (show.format_with_hanging_indent(*fact, width, _LABEL_CELLS, _MAX_FACT_LINES) for fact in facts)
         self.set_widget_text("fetch-facts", Content("\n").join(rows))
+        if error and self._project:
+            error += f". Press {key_label_for('reload', self.KEY_CONTEXT)} to look again"
         status = list(show.wrap_text(show.sanitize(busy_text or error), width))
         self.set_widget_text("fetch-status", Content.styled("\n".join(status), "" if busy_text else "b $error"))
         self._scrollable_body.styles.max_height = max(2, self.app.size.height - _FRAME_ROWS - len(status))
@@ -110,7 +112,7 @@ class FetchDialog(YesNoDialog[None]):
         if self._busy_text:
             return self._busy_text
         if name == "confirm" and (self._arrival is None or self._error):
-            return self._error or "Nothing has arrived"
+            return "Nothing can land now"
         return super().explain_why_action_unavailable(name)
 
     def get_key_hint_label(self, action: UserAction) -> str:

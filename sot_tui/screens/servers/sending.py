@@ -50,6 +50,12 @@ class _NewCopyDialog(ConfirmDialog):
         self.set_focus(self.query_one("#confirm-yes"))
 
 
+class _SecretsDialog(ConfirmDialog):
+    """Declining it goes on without the secrets."""
+
+    BACK_LABEL = "Skip"
+
+
 async def find_sent_project(machine: MachineState, folder: str) -> str | None:
     """Return the folder here that a server's folder stands for, if any. Raises no error.
 
@@ -100,10 +106,10 @@ async def _offer_secrets(screen: BaseScreen[Any], query: ProposeCopy, secrets: S
     local = screen.dashboard.local
     lines = [("" if at else "Files", name) for at, name in enumerate(secrets.files)]
     if secrets.files:
-        lines.append(("", "Its worktrees get them, so its agents can read them. Later changes are not sent."))
+        lines.append(("", "Its worktrees get them, so its agents can read them. Later changes are not sent unasked."))
     if secrets.has_phone:
         lines.append(("Phone", "Its address, so that questions and results reach you from there."))
-    dialog = ConfirmDialog(local, f"Also send these secrets to {query.machine}?", tuple(lines), "Send")
+    dialog = _SecretsDialog(local, f"Also send these secrets to {query.machine}?", tuple(lines), "Send")
     agreed = secrets if await screen.push_screen_and_await_result(dialog) else Secrets()
     outcome = await local.client.run_command(SendSecrets(query.root, query.machine, agreed))
     if not outcome.succeeded:

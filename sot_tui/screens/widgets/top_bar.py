@@ -71,7 +71,16 @@ def _format_counts(agents: overview.AgentListSnapshot, width: int) -> list[tuple
     for section, entries in sections.items():
         style = "b $state-blocked" if any(entry.why for entry in entries) else "b"
         counts.append((f"{len(entries)} {section.label}", style, f"app.show('{section.name.lower()}')"))
+    if offered := _count_offered(agents):
+        counts.append((f"{offered} to fetch", "b", "app.show('landing')"))
     return counts
+
+
+@cache_last_result
+def _count_offered(agents: overview.AgentListSnapshot) -> int:
+    return sum(
+        entry.is_offered and entry.sort_key.section is AgentListSection.LANDING for entry in agents.entries.values()
+    )
 
 
 def _has_needs_section(agents: overview.AgentListSnapshot) -> bool:

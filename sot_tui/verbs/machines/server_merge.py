@@ -124,7 +124,7 @@ class _ServerMerge:
         print_plan(arrival.title, arrival.facts)
         if arrival.is_outdated or arrival.has_landed:
             return arrival.has_landed
-        waits = f"The work waits on {self._server.name}; run this again to fetch it"
+        waits = f"The work waits on {self._server.name}; run this again to land it"
         if arrival.blocker:
             raise RefusedError(f"{arrival.blocker}. {waits}")
         if self._may_ask and not ask("Go ahead?"):

@@ -7,11 +7,13 @@ were removed. The undone commit is saved under a ref, and uncommitted changes in
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.clock import format_time, parse_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.landing import RESUME_HINT
+from sot_tui.base.git.task_records import read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import copies, git, new_worktree, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch
@@ -143,6 +145,13 @@ def format_undo_title(plan: UndoPlan) -> str:
     return f"Undo the {plan.record.method} of {plan.subject} into {plan.record.target}"
 
 
+def _name_tasks_on_server(plan: UndoPlan) -> str:
+    titles = []
+    with suppress(SotError, OSError):  # the undo needs no record
+        titles = [f"“{task.title}”" for task in read_task_records(plan.common) if task.result == plan.record.new]
+    return f"On {plan.record.machine}: {worktrees.join_names_with_limit(titles, 5) or 'its tasks'}"
+
+
 def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
     """Describe for the user everything that undoing a merge will do, as (label, text) pairs."""
     record = plan.record
@@ -159,7 +168,7 @@ def describe_undo(plan: UndoPlan) -> list[tuple[str, str]]:
         ("Moves", f"{record.target} from {record.new[:12]} back to {record.old[:12]}"),
         ("Updates", describe_updated_folder(plan.target_folder, is_interrupted=plan.interrupted)),
         ("Restores", restored if plan.removed else ""),
-        ("Restores", f"Its tasks, on {record.machine}" if record.machine else ""),
+        ("Restores", _name_tasks_on_server(plan) if record.machine else ""),
         ("", RESUME_HINT if folders else ""),
         ("Saves", f"The undone commit, under {UNDONE_REFS}/{record.target}"),
     ]
