@@ -3,14 +3,27 @@
 import pytest
 
 from sot_tui.agents.report import IDLE, WORKING
+from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.checks.pushes import LONGEST_TURN_SECS, LONGEST_WAIT_SECS, QUIET_SECS, CheckPushes
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Absence, Continuation, PromptQueue, ServiceFailure, StartedTask
+from sot_tui.fleet.values import Absence, Continuation, PromptQueue, RegistryEntry, ServiceFailure, StartedTask, State
 from sot_tui.notify.engine_pushes import PushQueueState
-from sot_tui.notify.unhooked_needs import list_checked_sessions
-from tests.planned.stand_ins import AGENT, CHECKING, FAILS, FINISHED, NOW, PASS, at_limit, make_fleet, make_task
+from sot_tui.notify.unhooked_needs import build_pushes_for_waiting_agents, list_checked_sessions
+from tests.planned.stand_ins import (
+    AGENT,
+    CHECKING,
+    FAILS,
+    FINISHED,
+    FOLDER,
+    NOW,
+    PASS,
+    ROW,
+    at_limit,
+    make_fleet,
+    make_task,
+)
 
 pytestmark = pytest.mark.guard
 
@@ -107,3 +120,17 @@ def test_summary_says_who_asks_what():
     counts, question = summary.body.splitlines()
     assert "1 passed" in counts
     assert question.endswith("tax asks: Per line or per order?")
+
+
+@pytest.mark.parametrize(("check", "count"), [(ASKS, 0), ({}, 1)], ids=["pushed with its check", "no check has it"])
+def test_question_is_not_pushed_again_while_its_agent_restarts_without_a_known_log(check, count):
+    stamp = format_timestamp(FINISHED)
+    entry = RegistryEntry("tax", "box", ROW, root=FOLDER, state=State.BLOCKED, question="Which?", last_seen=stamp)
+    fleet = make_fleet(
+        IDLE,
+        session=None,
+        check=check,
+        registry_entries={"tax": entry._replace(status_at=stamp)},
+        started_tasks={AGENT: StartedTask("task:tax")},
+    )
+    assert len(list(build_pushes_for_waiting_agents(fleet, "box", NOW, lambda _: True))) == count
