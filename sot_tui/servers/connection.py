@@ -94,7 +94,7 @@ class Server:
             probe = runner.run_program(argv, _PROBE_SECS)
         except OSError as error:
             raise RefusedError(f"{self.name} cannot be reached: {error.strerror or error}") from error
-        if ssh.SERVING_BANNER.encode() in probe.stdout:
+        if ssh.RESTRICTED_KEY.encode() in probe.stderr:
             raise RefusedError(
                 f"your ssh key for {self.name} may run only `sot-tui machine serve`, "
                 "and sending a project needs a key that may also run git"

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping  # noqa: TC003  (decoding uses it)
 from types import MappingProxyType
 
@@ -12,6 +13,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import NamedTuple
+
+_FILE = "sot-tui/copy.json"
 
 
 class ProjectCopy(NamedTuple):
@@ -29,7 +32,11 @@ class ProjectCopy(NamedTuple):
 
 
 def _open_file(common: str) -> JsonFile:
-    return JsonFile(Disk(), f"{common}/sot-tui/copy.json")
+    return JsonFile(Disk(), f"{common}/{_FILE}")
+
+
+def is_copy(project: str) -> bool:
+    return os.path.lexists(f"{project}/.git/{_FILE}")
 
 
 def read_copy(common: str) -> ProjectCopy | None:

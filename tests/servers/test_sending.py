@@ -147,7 +147,7 @@ def test_edit_in_the_copy_is_not_overwritten(pair):
     assert (pair.copy / "rates").read_text() == "edited there\n"
 
 
-def test_plan_names_what_git_does_not_send(pair):
+def test_plan_names_what_the_server_lacks(pair):
     pair.commit(".gitmodules", '[submodule "lib"]\npath = vendor/lib\nurl = ../lib\n')
     pair.commit("art/.gitattributes", "*.psd filter=lfs\n")
     pair.write_list("one")
@@ -155,6 +155,10 @@ def test_plan_names_what_git_does_not_send(pair):
     assert "atlas lacks vendor/lib" in shown
     assert "Git LFS" in shown
     pair.send_project()
+    assert "Claude Code seems not to be logged in" in pair.plan("--dry-run")
+    (pair.atlas.home / ".claude").mkdir(exist_ok=True)
+    (pair.atlas.home / ".claude/.credentials.json").write_text("{}")
+    assert "logged in" not in pair.plan("--dry-run")
     (pair.atlas.home / ".local/bin/claude").unlink()
     assert "On atlas: claude was not found" in pair.plan("--dry-run", code=1)
 
@@ -176,7 +180,7 @@ def test_plan_in_the_servers_own_clone_warns_of_what_that_lacks(pair):
 
 
 def test_restricted_key_gets_one_sentence_and_creates_nothing(pair):
-    pair.atlas.set_login("sot-tui machine serve")
+    pair.atlas.set_login('SSH_ORIGINAL_COMMAND="$1" sot-tui machine serve')
     pair.write_list("one")
     (sentence,) = pair.plan(code=1).splitlines()
     assert "may run only `sot-tui machine serve`" in sentence

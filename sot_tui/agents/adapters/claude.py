@@ -47,6 +47,11 @@ class ClaudeAdapter(AgentAdapter):
 
         return permissions.does_claude_trust(environ, project)
 
+    def lacks_login(self, environ: Mapping[str, str], project: str) -> bool:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.lacks_claude_login(environ, project)
+
     def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
         from sot_tui.agents.adapters import permissions
 

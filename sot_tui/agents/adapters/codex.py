@@ -86,6 +86,11 @@ class CodexAdapter(AgentAdapter):
         answer = permissions.read_codex_trust(environ, project)
         return None if answer is None else answer == "trusted"
 
+    def lacks_login(self, environ: Mapping[str, str], project: str) -> bool:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.lacks_codex_login(environ, project)
+
     def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
         from sot_tui.agents.adapters import permissions
 

@@ -77,6 +77,10 @@ class AgentAdapter:
         """Return whether the agent starts in a project without a question of trust, or None if that is unknown."""
         return None
 
+    def lacks_login(self, environ: Mapping[str, str], project: str) -> bool:
+        """Return whether its files and variables hold no login. False if that is unknown."""
+        return False
+
     def find_first_question(self, environ: Mapping[str, str], project: str) -> str:
         """Describe any other one-time question that it asks at start, as a phrase like "whether to…"."""
         return ""

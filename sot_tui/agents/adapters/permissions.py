@@ -1,10 +1,11 @@
-"""Reads what an agent would ask the user: trust in a folder, first questions, and permissions. It never writes."""
+"""Reads what an agent would ask the user: a login, trust, first questions, and permissions. It never writes."""
 
 from __future__ import annotations
 
 import json
 import os
 import re
+import sys
 from glob import glob
 
 from sot_tui.agents import arguments, claude, codex, gemini
@@ -26,6 +27,7 @@ _CLAUDE_STOPS = {
     "plan": "waits for you to approve its plan",
     **dict.fromkeys(("auto", "dontAsk"), ""),
 }
+_CLAUDE_LOGIN_VARIABLE = re.compile(r"ANTHROPIC_(API_KEY|AUTH_TOKEN|PROFILE)|CLAUDE_CODE_(OAUTH_TOKEN|USE_\w+)")
 
 
 def read_settings(path: str) -> object:
@@ -65,6 +67,31 @@ def _find_option(table: AgentDefinition, argv: Sequence[str], names: str) -> str
 
 def _read_claude_state(environ: Mapping[str, str]) -> object:
     return read_settings(f"{environ.get(claude.TABLE.folder_variable) or paths.home_folder(environ)}/.claude.json")
+
+
+def lacks_claude_login(environ: Mapping[str, str], folder: str) -> bool:
+    table = claude.TABLE
+    if sys.platform == "darwin":  # the login is in the keychain
+        return False
+    names = [name for name, value in environ.items() if value]
+    for variables in _list_settings(table, environ, folder, "env"):
+        names += variables if isinstance(variables, dict) else ()
+    return not (
+        os.path.lexists(f"{table.config_folder(environ)}/.credentials.json")
+        or any(map(_CLAUDE_LOGIN_VARIABLE.fullmatch, names))
+        or _find_setting(table, environ, folder, "apiKeyHelper")
+        or get_nested_value(_read_claude_state(environ), "primaryApiKey")
+    )
+
+
+def lacks_codex_login(environ: Mapping[str, str], folder: str) -> bool:
+    table = codex.TABLE
+    # Another provider needs no such login, and a keyring cannot be read here.
+    other_ways = ("model_provider", "profile", "cli_auth_credentials_store")
+    return not (
+        os.path.lexists(f"{table.config_folder(environ)}/auth.json")
+        or any(_find_setting(table, environ, folder, key) for key in other_ways)
+    )
 
 
 def find_claude_first_question(environ: Mapping[str, str], folder: str) -> str:

@@ -12,10 +12,11 @@ from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.fleet.planned.agents import name_agent
-from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, REFUSAL, SETUP, TRUST, PlanWarning
+from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, REFUSAL, SERVER_LACKS, SETUP, TRUST, PlanWarning
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.setup import services
+from sot_tui.work import copies
 from sot_tui.work.working_copy import question
 
 if TYPE_CHECKING:
@@ -59,6 +60,10 @@ def list_questions(agent: TaskAgent, environ: Mapping[str, str], project: str) -
     adapter = get_adapter(agent.key)
     name = name_agent(agent.key)
     remedy = f"Run {table.program} in {project} once, and answer"
+    # Users know the logins of a machine on which they work. On a server, a plan may be the agent's first use.
+    if adapter.lacks_login(environ, project) and copies.is_copy(project):
+        advice = f"Start {table.program} on that machine once, and log in"
+        yield PlanWarning(SERVER_LACKS, f"{name} seems not to be logged in", advice, agent=agent.key)
     if adapter.trusts_folder(environ, project) is False:
         problem = f"{name} will ask whether you trust {os.path.basename(project)}"
         yield PlanWarning(TRUST, problem, remedy, agent=agent.key)

@@ -152,7 +152,7 @@ def _bridge_stdio_to_daemon(home: CommHome, *, may_start: bool) -> int:
     """
     asked = os.environ.get("SSH_ORIGINAL_COMMAND", "machine serve")
     if not asked.removesuffix(" --no-start").endswith(("machine serve", "sotd stdio-bridge")):
-        raise RefusedError("this key only serves the dashboard, and list, needs, answer, prompt, wait and spawn")
+        raise RefusedError(f"{ssh.RESTRICTED_KEY}, and list, needs, answer, prompt, wait, away and spawn")
     write_stdout(f"\n{ssh.SERVING_BANNER}{program.stable_executable_path(os.environ)}\n")
     if may_start and not asked.endswith("--no-start") and not endpoints.is_engine_listening(home, os.environ):
         daemon = f"{program.install_folder()}/sotd"

@@ -32,6 +32,8 @@ SERVE = ("machine", "serve")
 """The subcommand that connects its standard input and output to the daemon."""
 SERVE_IF_RUNNING = (*SERVE, "--no-start")
 """The same, but it fails instead of starting a daemon."""
+RESTRICTED_KEY = "this key only serves the dashboard"
+"""How a key's forced command begins its refusal of any other command, in every release."""
 SERVING_BANNER = "sot-tui serves from "
 """`machine serve` prints this and its own path before the first frame."""
 STDERR_BYTES = 4096
