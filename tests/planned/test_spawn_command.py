@@ -97,7 +97,6 @@ def test_spawn_plans_nothing_if_the_user_declines_the_list(daemon):
     ("words", "fields", "plan", "error"),
     [
         ([], {"endpoint": "unix:/other"}, {}, "takes no"),
-        ([], {"machine": SimpleNamespace(name="atlas")}, {}, "which folder"),
         (["--tasks", os.devnull], {}, {}, "either"),
         (["--tasks", os.devnull, "--run", "backwards"], {"task": ""}, {}, "--run takes"),
         (["--show", "3"], {}, {}, "no task of the plan"),

@@ -83,7 +83,7 @@ def test_secrets_travel_only_when_asked_and_replace_no_edit_there(pair):
 
     (pair.copy / ".env").write_text("KEY=there\n")
     (pair.project / ".env").write_text("KEY=3\n")
-    assert pair.ask("propose_copy")["proposal"]["secrets"] == {}
+    assert pair.ask("propose_copy")["proposal"]["secrets"] == {"files": [], "has_phone": False}
     assert pair.ask("send_secrets", secrets=secrets)["good"]
     assert (pair.copy / ".env").read_text() == "KEY=there\n"
 
