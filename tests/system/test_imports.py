@@ -45,10 +45,11 @@ LIGHT = frozenset(
 ROOMS = {
     **dict.fromkeys(sorted(LIGHT - {"setup"}), Weight(HEAVY | DEAR, LIGHT, standard_library_only=True)),
     "setup": Weight(HEAVY | DEAR, LIGHT | {"notify"}, standard_library_only=True),
-    "verbs": Weight(HEAVY | DEAR, LIGHT | {"notify", "verbs"}, standard_library_only=True),
+    "servers": Weight(HEAVY | DEAR, LIGHT | {"notify", "servers"}, standard_library_only=True),
+    "verbs": Weight(HEAVY | DEAR, LIGHT | {"notify", "servers", "verbs"}, standard_library_only=True),
     "wake": Weight(SCREEN | {"asyncio", "socket"}, LIGHT | {"wake"}),
     "notify": Weight(SCREEN, LIGHT | {"notify"}),
-    "engine": Weight(SCREEN, LIGHT | {"wake", "notify", "engine"}),
+    "engine": Weight(SCREEN, LIGHT | {"wake", "notify", "servers", "engine"}),
 }
 """The rooms that are held to a weight. The screens are not: they draw."""
 CAPSULE = Weight(
