@@ -16,13 +16,12 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import count_own_commits
 from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
-from sot_tui.work import checkout, copies, git
+from sot_tui.work import checkout, copies, git, offering
 from sot_tui.work.decisions import guard
 from sot_tui.work.merges import (
     fast_forward,
     inspection,
     locking,
-    offering,
     plan as plans,
     planning,
     records,

@@ -41,7 +41,7 @@ async def test_line_shows_the_headline_or_else_the_page_says_that_there_is_none(
 
 @pytest.mark.parametrize(
     ("report", "body"),
-    [("SITREP: cents are kept", "Check passed. cents are kept"), (QUESTION, "Asks a question. I need the key")],
+    [("SITREP: cents are kept", "Check passed. cents are kept"), (QUESTION, "Asks: I need the key")],
 )
 def test_push_gives_the_headline_once(report, body):
     assert push((finish_with(f"I have looked at the cart.\n{report}", state=DONE, registry_entries={}), NOW)) == [body]

@@ -11,7 +11,7 @@ from sot_tui.base.git.landing import LandingForecast
 from sot_tui.caller.spawning import TerminalCommandFailure
 from sot_tui.comm import registry
 from sot_tui.fleet.values import ServiceFailure
-from sot_tui.verbs.worktree import merge, merge_undo
+from sot_tui.verbs.worktree import merge, merge_fleet, merge_undo
 from sot_tui.work.merges import landing, planning, records, undo
 from sot_tui.work.merges.context import MergeResult
 from tests.merges.prepared import raising
@@ -45,7 +45,7 @@ class MergeCommand:
             (merge, "send_task_to_agent", lambda *_: self.acts.append("prompt")),
             (merge, "send_back_in_order", lambda *_: False),
             (merge.user_check, "explain_why_caller_is_not_user", lambda *_: self.not_user),
-            (merge, "read_fleet", lambda *_, **__: self.fleet),
+            (merge_fleet, "read_fleet", lambda *_, **__: self.fleet),
             (merge.pull_request, "run_pull_request_flow_if_needed", lambda *_: None),
             (merge.order, "forecast_landing", lambda *_, **__: {}),
             (planning, "plan_merge", self._plan),

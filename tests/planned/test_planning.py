@@ -230,6 +230,7 @@ def test_plan_names_what_would_stop_the_night(engine, monkeypatch, changes, prob
         find_first_question=lambda *_: changes.get("asks", ""),
         describe_stops=lambda *_: changes.get("stops", ""),
         load_sandbox=lambda: None,
+        lacks_login=lambda *_: True,  # only a server's copy is warned of that
     )
     asked = ProjectQuestion("", RECIPE, RECIPE)._replace(**changes.get("project", {}))
     status = SimpleNamespace(**{"state": None, "enabled": True} | changes.get("service", {}))

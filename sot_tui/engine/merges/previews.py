@@ -23,10 +23,10 @@ from sot_tui.engine.command_types.merges import (
 from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.work import gh, git, worktrees
+from sot_tui.work import gh, git, offering, worktrees
 from sot_tui.work.checks.inputs import find_unapproved_command
 from sot_tui.work.left_out_files import has_files_to_commit
-from sot_tui.work.merges import cleanup, messages, offering, order, passed_trees, plan as plans, planning, undo, wording
+from sot_tui.work.merges import cleanup, messages, order, passed_trees, plan as plans, planning, undo, wording
 from sot_tui.work.merges.upstream import UpstreamFetcher
 from sot_tui.work.pulls.combined import following
 from sot_tui.work.pulls.combined.plan import explain_unseen_work, group_by_target, plan_combined_request, uses_gh

@@ -21,9 +21,8 @@ from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
 from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.pulls.values import CombinedRequest
-from sot_tui.work import removal
+from sot_tui.work import offering, removal
 from sot_tui.work.decisions import chaining, obstacles
-from sot_tui.work.merges import offering
 from sot_tui.work.merges.context import MergeContext, MergeResult
 from sot_tui.work.outcomes import lost_folders
 from sot_tui.work.pulls.combined import following

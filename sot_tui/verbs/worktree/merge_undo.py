@@ -19,7 +19,8 @@ from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.verbs.worktree.asking import find_engine_for_user
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
-from sot_tui.work.merges import offering, undo
+from sot_tui.work import offering
+from sot_tui.work.merges import undo
 from sot_tui.work.pulls.combined import following
 
 if TYPE_CHECKING:

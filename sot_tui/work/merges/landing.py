@@ -13,9 +13,9 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.cache import PullRequestCache
-from sot_tui.work import git
+from sot_tui.work import git, offering
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.merges import locking, moving, offering, order, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merges import locking, moving, order, plan as plans, steps, uncommitted, wording
 from sot_tui.work.merges.blame import FailingTargetError, LandingChecks
 from sot_tui.work.merges.build import BuiltMergeCommit
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError

@@ -47,7 +47,8 @@ def test_list_shows_a_failed_merge_until_the_agent_has_more_to_say():
     problem = next(reason for reason in AttentionReason if reason is not AttentionReason.DONE)
     cases = ((None, State.IDLE), (problem, State.IDLE), (None, State.WORKING))
     lines = [
-        SimpleNamespace(agent=line.agent, task_status=line.task_status, why=why, state=state) for why, state in cases
+        SimpleNamespace(agent=line.agent, task_status=line.task_status, is_offered=False, why=why, state=state)
+        for why, state in cases
     ]
     summaries = [
         progress_text.format_merge_summary_for_agent_list(scene.fleet, item, NOW) for item in (*lines, moved_on)
@@ -131,7 +132,7 @@ def test_merge_key_opens_no_new_plan_for_work_that_is_queued_or_has_a_pull_reque
     opened = []
     assert open_for(window.find_agent_list_entry("row:a")) == "MergeQueueDialog"
     request = SimpleNamespace(pull=SimpleNamespace(state="open"), part=None)
-    agent = SimpleNamespace(id="row:b", pull_request=request, decision=None, task=None)
+    agent = SimpleNamespace(id="row:b", pull_request=request, decision=None, task=None, work_folder="/b")
     monkeypatch.setattr(opening, "find_git_status", lambda *_: None)
     for is_blocked, dialog in ((False, "PullRequestDialog"), (True, "MergeDialog")):
         assert open_for(SimpleNamespace(agent=agent, machine="", identity="row:b", is_blocked=is_blocked)) == dialog

@@ -251,7 +251,7 @@ def test_worktree_uses_its_projects_defaults_and_a_damaged_file_is_kept(environ,
         {"claude": ("--model", "a")},
         True,
     )
-    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {}, False, False, ())
+    assert start_defaults.read_start_defaults(HOME, environ, f"{tmp_path}/web") == ("", {}, False, False, (), "")
     path = write(Path(paths.tui_state_folder(environ), "start-defaults.json"), "{")
     with pytest.raises(SotError, match="damaged"):
         start_defaults.save_start_defaults(HOME, environ, "/api", "claude", [])
