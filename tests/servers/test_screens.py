@@ -90,7 +90,7 @@ def test_work_waits_to_be_fetched_and_lands_again_after_the_branch_has_moved(pai
 
     pair.commit("meanwhile")
     window.press("M")
-    window.wait_for_text("main has moved since")
+    window.until(lambda: "│ main has moved since" in window.text(), "the reason, inside the dialog")
     window.confirm_merge()
     reply(window, "Land the work from atlas on main?", "B")
     window.wait_for_text("which new branch?")

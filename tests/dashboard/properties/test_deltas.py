@@ -16,6 +16,7 @@ from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
+from sot_tui.base.git.offers import Offer, OfferedTask
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
@@ -227,6 +228,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     reviewed_stops=st.none() | st.tuples(TEXT),
     shell_landings=st.tuples(TEXT),
     hidden_rows=st.tuples(TEXT),
+    offers=mapping(st.builds(Offer, *[TEXT] * 5, TIME, st.tuples(st.builds(OfferedTask, TEXT, TEXT, TEXT)))),
     missing_folders=mapping(st.builds(MissingFolder, st.booleans(), st.booleans(), st.none())),
     keeps_decisions=st.booleans(),
     allowed_request_ids=st.tuples(TEXT),
