@@ -37,7 +37,7 @@ To answer from your phone, also run sot-tui notify answers on.
 
 
 def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Set away mode on all machines, or only on `on`. Exit codes: 0, 1 (it was set on none), 2 (usage)."""
+    """Set away mode on all machines, or only on `on`. Exit codes: 0, 1 (not set here or on `on`), 2 (usage)."""
     args = options.parse_args(argv, USAGE)
     away = user_input.parse_bool(" ".join(args.positionals)) if args.positionals else True
     if args.error or away is None:
@@ -64,8 +64,6 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
             )
         else:
             print_result(sanitize_line(f"On {reply.machine.name}: {reply.payload['sentence']}"))
-    if failure and all(reply.error for reply in replies):
-        raise failure
     if failure:
-        print_stderr(f"note: away mode is unchanged on this machine: {failure.message}")
+        raise RefusedError(f"away mode is unchanged here: {failure.message}") if replies else failure
     return ExitCode.OK

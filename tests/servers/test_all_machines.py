@@ -18,6 +18,12 @@ def test_away_sets_every_machine_unless_one_is_named(pair):
     pair.run("--on", "atlas", "away", "off")
     assert list_away() == {"box"}
 
+    pair.night.machine.stop()
+    assert "On atlas:" in pair.run("away", code=1)
+    assert list_away() == {"box", "atlas"}
+    pair.run("--on", "atlas", "away", "off")
+    pair.night.machine.start()
+
     pair.atlas.disconnect()
     assert "away mode is unchanged on atlas" in pair.run("away", "off")
     assert list_away() == set()

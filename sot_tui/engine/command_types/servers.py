@@ -162,7 +162,7 @@ class ReceiveBranch(UsesCallerEnvironment, Command[CommandOutcome], name="receiv
 
 @frozen
 class SaveSecrets(Command[CommandOutcome], name="save_secrets", if_refused="nothing was saved"):
-    """Store a copy's ignored files and the phone's address. Nothing that exists is replaced."""
+    """Store a copy's ignored files and the phone's address. Only a file that was sent before is replaced."""
 
     folder: str
     files: tuple[tuple[str, str], ...] = ()
