@@ -10,6 +10,7 @@ import gc
 import os
 import sys
 from contextlib import nullcontext, suppress
+from types import ModuleType  # noqa: TC003  (`contextlib` has loaded it already)
 
 VERBS = {
     "join": "register this session so it can send and receive messages",
@@ -19,6 +20,10 @@ VERBS = {
     "list": "list the agents and what they are doing",
     "explain": "show the evidence for an agent's status",
     "changes": "show an agent's branch and changed files",
+    "plan": "run a list of tasks, each in a worktree of its own",
+    "show": "read a task's result, or an agent's last answer",
+    "accept": "accept a task's work as you have seen it",
+    "reject": "reject a task's work; nothing is deleted",
     "review": "have another agent review an agent's changes",
     "needs": "list the requests that are waiting for you",
     "ask": "ask an agent or the user a question",
@@ -64,6 +69,9 @@ VERBS = {
 _SUBPACKAGES = {
     "ask": "questions",
     "wait": "questions",
+    "plan": "tasks",
+    "accept": "tasks",
+    "reject": "tasks",
     "changes": "worktree",
     "merge": "worktree",
     "review": "worktree",
@@ -77,11 +85,31 @@ _SUBPACKAGES = {
 EXTERNAL_MODULES = {
     "screen": "sot_tui.engine.terminals.recordings.screen_verb",
     "record": "sot_tui.engine.terminals.recordings.record_verb",
+    "show": "sot_tui.printing.show",
     "web": "sot_tui.web",
     "completion": "sot_tui.manual.completion",
     "man": "sot_tui.manual.man",
 }
-"""Subcommands that agents never run. They are outside `verbs/` because they need imports forbidden there."""
+"""Subcommands that no hook runs. They are outside `verbs/` because they need imports forbidden there."""
+_GUESSES = {
+    ("start", "new", "run", "create", "add", "launch"): "'spawn' for one agent, or 'plan' for a list",
+    ("stop", "kill", "end", "rm", "remove", "delete", "cancel", "close"): (
+        "'despawn' for an agent, or 'sotd stop' for the background service"
+    ),
+    ("restart",): "'sotd restart' for the background service",
+    ("ls", "ps", "agents", "tasks"): "'list'",
+    ("view", "read", "cat", "log", "logs", "diff", "result", "output"): "'show'",
+    ("approve",): "'accept' for a task's work, or 'answer' for a request",
+    ("deny", "decline", "discard"): "'reject' for a task's work, or 'answer' for a request",
+    ("land", "commit", "push", "pr"): "'merge'",
+    ("reply", "tell", "say", "continue", "resume", "interrupt"): "'prompt'",
+    ("attach", "open", "dashboard", "ui", "tui"): "sot-tui alone, which opens the dashboard",
+    ("search", "history"): "'find'",
+    ("init", "config"): "'setup'",
+}
+"""What other programs call our commands, with what to suggest."""
+_SCRIPT_VARIABLE = "SOT_TUI_SCRIPT"
+"""Set by the `comm-*.sh` scripts."""
 
 NEVER_UPGRADE = {"hook", "notify", "notifyd", "prompt-channel", "session-start", "session-metadata", "status"}
 NEVER_UPGRADE |= {"completion", "man", "doctor", "info", "service", "screen"}
@@ -109,10 +137,17 @@ def main(argv: list[str] | None = None) -> int:
     """
     if argv is not None:
         return _run_command_and_report_errors(argv)
-    args = [*_subcommand_from_program_name(sys.argv[0]), *sys.argv[1:]]
-    if _split_machine_option(args)[1] in ([], [READ_ONLY]):
+    implied = _subcommand_from_program_name(sys.argv[0])
+    args = [*implied, *sys.argv[1:]]
+    _, command = _split_machine_option(args)
+    if command in ([], [READ_ONLY]):
         return _run_command_and_report_errors(args)  # the dashboard is long-running, and stops its own threads
     gc.disable()
+    is_script = bool(os.environ.pop(_SCRIPT_VARIABLE, "") or implied)
+    if command[0] in VERBS and not is_script:
+        from sot_tui.verbs.shared.console import set_typed_command
+
+        set_typed_command(command[0])
     code = _run_command_and_report_errors(args)
     for stream in (sys.stdout, sys.stderr):
         with suppress(AttributeError, OSError, ValueError):  # closed or missing
@@ -171,7 +206,22 @@ def _run_command_on_other_machine(host: str, args: list[str]) -> int:
     from sot_tui.verbs.shared.console import print_help_if_requested
 
     module = __import__(subcommand_module_name(args[0]), fromlist=["main"])
-    return 0 if print_help_if_requested(args[1:2], module.USAGE) else int(module.main(args[1:], machine))
+    if print_help_if_requested(args[1:2], module.USAGE):
+        return 0
+    if _wants_dashboard_lines(args):
+        from sot_tui.printing.agent_list import print_agent_list
+
+        return print_agent_list(machine)
+    return int(module.main(args[1:], machine))
+
+
+def _wants_dashboard_lines(args: list[str]) -> bool:
+    """Return whether a person runs `list`. Agents and scripts get the protocol's listing, with its addresses."""
+    if args not in (["list"], ["list", "--local"]):
+        return False
+    from sot_tui.verbs.shared.person import is_read_by_person
+
+    return is_read_by_person()
 
 
 def _dispatch_command(args: list[str]) -> int:
@@ -198,7 +248,7 @@ def _dispatch_local_command(args: list[str]) -> int:
         message = None if verb in NEVER_UPGRADE else _wait_for_starting_engine() or _upgrade_daemon()
         if message:
             print_stderr(f"sot-tui: {message}")
-        return int(module.main(args[1:]))
+        return _run_subcommand(module, args)
     if verb in {"-h", "--help", "help", "--help-all"}:
         from sot_tui.verbs.shared.command_overview import format_full_help, format_short_help
 
@@ -215,6 +265,14 @@ def _dispatch_local_command(args: list[str]) -> int:
             f"sot-tui: there is no command '{verb}'{_suggest_similar_command(verb)}; sot-tui --help-all lists them"
         )
     return 2
+
+
+def _run_subcommand(module: ModuleType, args: list[str]) -> int:
+    if _wants_dashboard_lines(args):
+        from sot_tui.printing.agent_list import print_agent_list
+
+        return print_agent_list(local_only="--local" in args)
+    return int(module.main(args[1:]))
 
 
 def _prepare_for_agents_command(args: list[str]) -> list[str]:
@@ -379,8 +437,9 @@ def _decode_args_as_utf8(args: list[str]) -> list[str]:
 def _suggest_similar_command(arg: str) -> str:
     from difflib import get_close_matches
 
-    if arg in {"stop", "restart"}:
-        return f", perhaps 'sotd {arg}' for the background service"
+    for guesses, suggestion in _GUESSES.items():
+        if arg in guesses:
+            return f", perhaps {suggestion}"
     matches = get_close_matches(arg, VERBS, n=1)
     return f", perhaps '{matches[0]}'" if matches else ""
 

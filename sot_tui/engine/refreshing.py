@@ -12,6 +12,7 @@ from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
+from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
@@ -33,6 +34,8 @@ async def refresh_fleet(core: EngineCore, changed_folders: Collection[str]) -> N
     await core.get(MessageFolderScanner).scan_now()
     with suppress(TimeoutError, RefusedError):  # each service reports its own failure
         async with asyncio.timeout(PATIENCE_SECS):
+            with suppress(RefusedError):  # a damaged file must not keep the rest from being read
+                await core.get(ProposalStore).reload()
             await core.get(TerminalServices).apply_edited_definitions()
             await core.get(PullRequestPoller).publish_cached_statuses()
             await core.get(create_session_watcher).rescan_and_wait()

@@ -38,7 +38,7 @@ from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.merges import commands as merge_commands, send_back, unblocking
 from sot_tui.engine.notify import services as notifications
-from sot_tui.engine.planned import commands as planned_commands, stay_awake
+from sot_tui.engine.planned import commands as planned_commands, proposals, stay_awake
 from sot_tui.engine.prompts import (
     attaching,
     commands as prompt_commands,
@@ -97,6 +97,7 @@ FEATURES = (
     prompt_commands,
     prompt_completions,
     prompt_intake,
+    proposals,
     pull_request_commands,
     recognition,
     row_commands,

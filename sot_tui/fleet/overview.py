@@ -64,6 +64,7 @@ STOPPED_REASONS = (
 """The reasons that mean an agent cannot continue because something went wrong."""
 _URGENCY = {
     AttentionReason.BLOCKED: 0,
+    AttentionReason.PROPOSAL: 0,
     **dict.fromkeys(STOPPED_REASONS, 1),
     AttentionReason.FEEDBACK: 2,
     AttentionReason.DONE: 2,
@@ -325,7 +326,8 @@ def build_agent_list_entry(
     phase = task.phase if task else None
     need = get_reason_agent_needs_user(fleet, decided, now)
     why = need.why if need else None
-    if has_ended_with_question(agent, now):  # it is listed like the same result of an agent without hooks
+    # A question at the end of a turn is listed like the same result of an agent without hooks.
+    if has_ended_with_question(agent, now) and why is not AttentionReason.PROPOSAL:
         state = State.DONE if why else State.IDLE
         why = AttentionReason.DONE if why else None
     if state is State.DONE and is_phase_unknown(fleet, agent):  # its check may have failed

@@ -20,6 +20,7 @@ from sot_tui.comm.registry import LIVE_SECS
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
+from sot_tui.fleet.planned.proposals import Proposal  # noqa: TC001  (as above)
 from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
 from sot_tui.fleet.status.reviews import AgentReview  # noqa: TC001  (as above)
 from sot_tui.fleet.turns.values import AgentTurn  # noqa: TC001  (as above)
@@ -626,6 +627,8 @@ class Fleet(NamedTuple):
     """The ids of stored terminals that are not loaded, as under another host name. Nothing about them is forgotten."""
     offers: Mapping[str, Offer] = MappingProxyType({})
     """On a server, the landings that wait for their projects' own machines, by the copy's main folder."""
+    proposals: Mapping[str, Proposal] = MappingProxyType({})
+    """The lists that agents have proposed and that wait for the user, by address. Read one with `find_proposal`."""
 
     @property
     def has_task_records(self) -> bool:

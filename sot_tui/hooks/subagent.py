@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 SESSION_VERBS = (
     "join", "send", "poll", "list", "leave", "status", "context", "session-start", "self-audit", "lock-clear", "relay",
-    "spawn", "despawn", "worktree", "probe", "ask", "answer", "wait", "merge",
+    "spawn", "despawn", "worktree", "probe", "ask", "answer", "wait", "merge", "plan",
 )  # fmt: skip
 """The verbs that act as a session or on other sessions. Hyphenated forms such as `worktree-new` match too."""
 

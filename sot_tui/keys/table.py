@@ -86,7 +86,7 @@ _ACTIONS = (
         "open",
         ("enter",),
         "type",
-        "Type in its terminal, go to its tmux pane, or open its messages. Submits a multiple choice.",
+        "Type in its terminal, go to its tmux pane, or open its messages or proposal. Submits a multiple choice.",
     ),
     UserAction(
         KeyContext.AGENTS,
@@ -713,7 +713,7 @@ _ACTIONS = (
     UserAction(
         KeyContext.PLAN, "confirm", ("y",), "", "Plan the tasks, and start those that need not wait.", writes=True
     ),
-    UserAction(KeyContext.PLAN, "confirm_alternative", ("A",), "", "Make it one task."),
+    UserAction(KeyContext.PLAN, "confirm_alternative", ("A",), "", "Make it one task, or decline a proposed list."),
     UserAction(KeyContext.PLAN, "settle", ("s",), "solve", "Solve the warning that is shown."),
     UserAction(KeyContext.PLAN, "text", ("t",), "text", "Show the agent's whole text."),
     UserAction(KeyContext.PLAN, "leave_out", ("l",), "leave out", "Leave it out, or put it back."),

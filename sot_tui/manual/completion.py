@@ -15,6 +15,8 @@ from sot_tui.agents import catalog
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet import labels
+from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.manual import usage
 from sot_tui.verbs.shared.console import print_help_if_requested, report_usage_error, write_stdout
 from sot_tui.wire.machines import stored
@@ -31,6 +33,9 @@ Prints a script that makes Tab complete the commands, options, agents and addres
 """
 
 SHELLS = ("bash", "zsh", "fish")
+_REPEATED = frozenset({"@AGENT..."})
+_AGENT_PLACEHOLDERS = _REPEATED | {"@AGENT"}
+"""These take any name that `fleet/queries/agent_names.py` finds. An ADDRESS takes only that."""
 
 
 def main(argv: list[str]) -> int:
@@ -106,14 +111,30 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
         return syntax.subcommands
     if choices := syntax.subcommand_choices.get(before[-1]):
         return _complete_placeholder(choices, word)
-    handles = {name.lower() for name in _complete_placeholder("ADDRESS", "")}
+    handles = {name.lower() for name in _list_addresses_and_names(with_names="@AGENT" in syntax.placeholders)}
     has_handle = any(item.startswith("@") or item.lower() in handles for item in before[1:])
-    placeholders = (item for item in syntax.placeholders if not (has_handle and _is_address_placeholder(item)))
-    return [value for item in placeholders for value in _complete_placeholder(item, word)]
+    placeholders = (
+        item for item in syntax.placeholders if not (has_handle and _is_address_placeholder(item)) or item in _REPEATED
+    )
+    return [value for item in dict.fromkeys(placeholders) for value in _complete_placeholder(item, word)]
 
 
 def _is_address_placeholder(placeholder: str) -> bool:
-    return placeholder.endswith("ADDRESS") or placeholder == "@AGENT"
+    return placeholder.endswith("ADDRESS") or placeholder in _AGENT_PLACEHOLDERS
+
+
+def _list_addresses_and_names(*, with_names: bool) -> list[str]:
+    """Return the registered addresses and, if asked, the names that the list shows."""
+    home = get_current_comm_home()
+    snapshot = registry.read_registry(home)
+    if not isinstance(snapshot, registry.Registry):
+        return []
+    found = sorted(snapshot.entries_by_handle)
+    if with_names:
+        with suppress(SotError):
+            fleet = read_fleet(home, os.environ, snapshot, is_brief=True)
+            found += sorted(labels.get_display_names_by_key(fleet).values())
+    return found
 
 
 def _complete_placeholder(placeholder: str, word: str) -> list[str]:
@@ -122,8 +143,7 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
         return [":folders" if placeholder == "FOLDER" else ":files"]
     values = placeholder.split("|") if placeholder.islower() else []
     if _is_address_placeholder(placeholder):
-        sessions = registry.read_registry(get_current_comm_home())
-        values = sorted(sessions.entries_by_handle) if isinstance(sessions, registry.Registry) else []
+        values = _list_addresses_and_names(with_names=placeholder in _AGENT_PLACEHOLDERS)
     elif placeholder == "ACCOUNT":
         values = list(catalog.list_account_folders(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":
@@ -134,4 +154,4 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     # An address gets an `@` if the user typed one or, before anything is typed, if the usage line shows one.
     wants_at_sign = _is_address_placeholder(placeholder) and (word or placeholder).startswith("@")
     prefix = "@" if wants_at_sign else ""
-    return [prefix + name for name in values if names.is_file_safe_handle(name)]
+    return [prefix + name for name in values if all(map(names.is_file_safe_handle, name.split("/")))]

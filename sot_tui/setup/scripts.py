@@ -69,8 +69,10 @@ command -v "$tui" >/dev/null 2>&1 || {{
 }}
 """
 _RUN_VERB = """\
+export SOT_TUI_SCRIPT=1
 exec "$tui" {verb} "$@"
 """
+"""The variable tells the command to keep the protocol's wording, also at a terminal."""
 _STEWARD_DISPATCH = f"""\
 case ${{1-}} in
   {" | ".join(STEWARD_VERBS)}) exec "$tui" "$@" ;;

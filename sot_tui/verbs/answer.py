@@ -18,6 +18,7 @@ from sot_tui.comm import questions, registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import print_result, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import NOT_A_PERSON, NOT_RUNNING, EngineRefusal, LocalEngineClient
 
 if TYPE_CHECKING:
@@ -75,6 +76,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         print_result(sanitize_line(sent.message))
         registry.update_last_seen(home, caller.name)
         return ExitCode.OK
+    start_service_for_person(home)
     try:
         return _answer_as_user(LocalEngineClient(home, os.environ), request_id, words, text)
     except EngineRefusal as refused:

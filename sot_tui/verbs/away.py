@@ -17,6 +17,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     failure = None
     if not on:
         try:
+            start_service_for_person(home)
             print_result(LocalEngineClient(home, os.environ).run_command("set_away", away=away)["sentence"])
         except RefusedError as error:
             failure = error

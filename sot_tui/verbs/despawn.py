@@ -11,6 +11,7 @@ from contextlib import suppress
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller.terminal_control import despawning
 from sot_tui.comm import names, registry
@@ -18,12 +19,14 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.shared.caller import identify_caller
-from sot_tui.verbs.shared.console import print_result, report_usage_error
+from sot_tui.verbs.shared.console import is_stderr_visible, print_result, print_stderr, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.verbs.spawn import report_spawn_outcome
 from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values import Fleet
 
 USAGE = """\
 Examples:
@@ -49,26 +52,25 @@ def main(argv: list[str]) -> int:
     home = get_current_comm_home()
     endpoint = values.get("--endpoint", "")
     whole_list = args.has_option("--list")
-    if not endpoint and _cancel_planned_task(home, user_input.parse_handle(operands[0]), whole_list=whole_list):
+    if not endpoint:
+        start_service_for_person(home)
+    name = user_input.parse_handle(operands[0])
+    if not endpoint and _cancel_planned_task(home, name, whole_list=whole_list):
         return ExitCode.OK
     if whole_list:
-        raise RefusedError(f"no planned task is called {sanitize_line(operands[0])}")
-    name = user_input.parse_handle(operands[0])
+        suggestions = _suggest_full_names(home, name, " --list") if is_stderr_visible() else []
+        raise RefusedError(". ".join((f"no planned task is called {sanitize_line(operands[0])}", *suggestions)))
 
     def find_listed_row() -> str:
         agent = None if endpoint else _find_listed_agent(home, name)
         return agent.row.id if agent and agent.row else ""
 
-    return report_spawn_outcome(
-        despawning.despawn_agent(
-            home,
-            os.environ,
-            identify_caller(home, needs_address=False),
-            operands[0],
-            endpoint,
-            listed_row=find_listed_row,
-        )
-    )
+    caller = identify_caller(home, needs_address=False)
+    outcome = despawning.despawn_agent(home, os.environ, caller, operands[0], endpoint, listed_row=find_listed_row)
+    code = report_spawn_outcome(outcome)
+    if code is not ExitCode.OK and not endpoint and is_stderr_visible():
+        print_stderr(*_suggest_full_names(home, name, ""))
+    return code
 
 
 def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool:
@@ -87,19 +89,38 @@ def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool
     return False
 
 
+def _read_fleet(home: CommHome) -> Fleet | None:
+    from sot_tui.fleet.reading.current import read_fleet  # noqa: PLC0415  (only needed to look up a name)
+
+    snapshot = registry.read_registry(home)
+    if isinstance(snapshot, registry.RegistryReadFailed):
+        return None
+    return read_fleet(home, os.environ, snapshot, is_brief=True, waits=True)
+
+
 def _find_listed_agent(home: CommHome, name: str) -> AgentView | None:
     """Return the one agent in our terminals that the list calls by exactly this name or title.
 
     A looser match is not safe for stopping an agent.
     """
     from sot_tui.fleet import labels  # noqa: PLC0415  (only needed to look up a name)
-    from sot_tui.fleet.reading.current import read_fleet  # noqa: PLC0415  (only needed to look up a name)
 
-    snapshot = registry.read_registry(home)
-    if isinstance(snapshot, registry.RegistryReadFailed):
+    fleet = _read_fleet(home)
+    if fleet is None:
         return None
-    fleet = read_fleet(home, os.environ, snapshot, is_brief=True, waits=True)
     listed = {agent: labels.build_agent_label(fleet, agent) for agent in get_roster(fleet) if agent.row}
     matches = [agent for agent, label in listed.items() if label.name == name]
     matches = matches or [agent for agent, label in listed.items() if label.title == name]
     return matches[0] if len(matches) == 1 else None
+
+
+def _suggest_full_names(home: CommHome, name: str, option: str) -> list[str]:
+    """Return a sentence with the full names of those whom the other commands would find under this name, if any."""
+    from sot_tui.fleet import labels  # noqa: PLC0415  (as above)
+    from sot_tui.verbs.shared import agent_lookup  # noqa: PLC0415  (as above)
+
+    fleet = _read_fleet(home)
+    matches = agent_lookup.find_matching_agents(home, fleet, name) if fleet else []
+    full_names = {labels.display_name(fleet, agent) for agent in matches if fleet and (agent.row or agent.planned_task)}
+    commands = " or ".join(f"sot-tui despawn {shell_quote(full)}{option}" for full in sorted(full_names - {name}))
+    return [sanitize_line(f"Give the full name: {commands}")] if commands else []

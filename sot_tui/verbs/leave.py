@@ -9,7 +9,13 @@ from sot_tui.base.errors import ExitCode
 from sot_tui.caller import handle_spelling, join_isolation, joining
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.caller import identify_caller
-from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.console import (
+    name_typed_commands,
+    print_result,
+    print_stderr,
+    report_failure,
+    report_usage_error,
+)
 
 USAGE = """\
 Examples:
@@ -43,5 +49,5 @@ def main(argv: list[str]) -> int:
     print_stderr(*outcome.notes)
     if isinstance(outcome, joining.LeaveFailure):
         return report_failure(outcome.message)
-    print_result(outcome.message)
+    print_result(name_typed_commands(outcome.message))
     return ExitCode.OK

@@ -14,6 +14,7 @@ from sot_tui.verbs.machines import listings
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.engine_start import start_service_in_fresh_home
 from sot_tui.wire.local_engine import BRIEF_SECS, NO_ENGINE, LocalEngineClient
 
 if TYPE_CHECKING:
@@ -42,6 +43,7 @@ _KIND_LABELS = {
     "mail": "messages",
     "deaf": "offline, with unread messages",
     "wedged": "locked",
+    "proposal": "proposes a list",
 }
 """The dashboard's words for the kinds that `--json` names differently."""
 
@@ -58,6 +60,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     remote = MultiMachineQuery(
         home, lambda session: session.fetch_attention_items(), on, local_only=args.has_option("--local")
     )
+    if not on:
+        start_service_in_fresh_home(home)
     engine = LocalEngineClient(home, os.environ, BRIEF_SECS)
     if on or not (engine.endpoint or os.path.lexists(home.path)):
         if not remote.machines:
@@ -103,6 +107,8 @@ def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
         yield "  1,2  Several of them"
     if need["words"]:
         yield f"  --text WORDS  {need['words']}"
+    if need["kind"] == "proposal":
+        yield f"  to read and decide: sot-tui plan @{need['name']}"
     # `door` is the channel through which sot-tui can deliver an answer.
     if need["where"] and not need["door"]:
         yield f"  answer it where it runs: {need['where']}"

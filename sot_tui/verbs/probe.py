@@ -13,6 +13,7 @@ from sot_tui.caller.terminal_control import probing
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_stderr, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.verbs.spawn import report_spawn_outcome
 
 USAGE = """\
@@ -39,6 +40,8 @@ def main(argv: list[str]) -> int:
     if error or not operands or not operands[0]:
         return report_usage_error(USAGE, f"comm-probe.sh: {error or 'give the shell a name'}")
     home = get_current_comm_home()
+    if "--endpoint" not in values:
+        start_service_for_person(home)
     line = " ".join(operands[1:])
     code = report_spawn_outcome(
         probing.run_in_probe_shell(

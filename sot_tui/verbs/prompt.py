@@ -16,6 +16,7 @@ from sot_tui.fleet.planned.conditions import StartCondition, format_condition, p
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.wire.prompts import send_prompt
 
@@ -130,6 +131,7 @@ def _find_recipient(
     remote = remote_agents.find_remote_agent(home, name, on)
     if remote:
         return connections.enter_context(remote.session), remote.key
+    start_service_for_person(home)
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint:
         raise RefusedError(NO_ENGINE)

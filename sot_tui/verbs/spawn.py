@@ -6,7 +6,7 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options, user_input
-from sot_tui.base.errors import ExitCode
+from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.caller import spawning
 from sot_tui.comm import names
@@ -14,7 +14,16 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_spawn
 from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller
-from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.console import (
+    is_stderr_visible,
+    print_result,
+    print_stderr,
+    quote_on_stderr,
+    report_failure,
+    report_usage_error,
+)
+from sot_tui.verbs.shared.engine_start import start_service_for_person
+from sot_tui.wire.local_engine import NOT_A_PERSON, EngineRefusal
 
 if TYPE_CHECKING:
     from sot_tui.wire.machines.stored import RemoteMachine
@@ -27,8 +36,6 @@ Examples:
   sot-tui spawn -- --model opus            pass arguments to the agent
   sot-tui spawn atlas:src/api              start it in ~/src/api on the machine atlas
   sot-tui spawn --task 'add refunds' --when 'after @coupons'   start once that work has passed its check
-  sot-tui spawn --tasks tonight.md --tries 2 --time-limit 1h   plan the open tasks of a list
-  sot-tui --on atlas spawn --tasks tonight.md                  send this project to atlas, and plan them there
 
 Usage: sot-tui spawn [FOLDER] [--agent AGENT] [--task TEXT] [--label LABEL] [--name ADDRESS]
                      [--attach PATH] [--account NAME] [--endpoint ENDPOINT] [-- ARGS...]
@@ -44,10 +51,7 @@ An agent that has ended in FOLDER is replaced. The task is your first prompt; fr
 Your ARGS are remembered for this project and agent, and used when you give none. A bare -- clears them.
 The command waits up to 90 seconds for the agent to start; set $SOT_COMM_SPAWN_CAPSULE_WAIT to change that.
 The second form plans tasks, each in a new worktree (docs/guide/unattended.md). That page explains WHEN.
-With --mode sandbox, they work in the agent's own sandbox and never ask; the project's next plans do too, until
---mode usual. With --share-with, a task goes to whichever of two agents is not at its limit.
-A list is shown first, and a terminal asks unless --yes.
-Its options: docs/reference/input.md.
+With --tasks, it is the same as `sot-tui plan`, whose help explains the other options.
 """
 _PLANNING = (
     "--tasks",
@@ -96,9 +100,16 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if args.has_option(*_PLANNING):
         from sot_tui.verbs.shared.planned import command  # noqa: PLC0415  (an ordinary start does not need it)
 
-        return command.plan_tasks(home, args, request, machine)
+        try:
+            return command.plan_tasks(home, args, request, machine)
+        except EngineRefusal as refused:
+            if refused.code == NOT_A_PERSON and is_stderr_visible():
+                raise RefusedError(f"{refused.message}. An agent can propose a list: sot-tui plan FILE") from refused
+            raise
     if machine:
         return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))
+    if not request.endpoint:
+        start_service_for_person(home)
     return report_spawn_outcome(
         spawning.spawn_agent(home, os.environ, identify_caller(home, needs_address=False), request)
     )
@@ -135,4 +146,4 @@ def report_spawn_outcome(outcome: spawning.TerminalCommandSuccess | spawning.Ter
 def print_undelivered_task(task: str) -> None:
     """Print a task that was not delivered, so that its text is not lost."""
     if task.strip():
-        print_stderr("The task was:", *task.split("\n"))
+        quote_on_stderr("The task was:", *task.split("\n"))

@@ -15,8 +15,10 @@ from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.values import NESTING, TRUST, PlanWarning
+from sot_tui.setup import services
 from sot_tui.verbs import despawn, spawn
-from sot_tui.verbs.shared.planned import command as planning, connection, question as asking
+from sot_tui.verbs.shared import engine_start
+from sot_tui.verbs.shared.planned import command as planning, question as asking
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.planned.stand_ins import make_task
 from tests.support.in_process_commands import engine, run
@@ -57,7 +59,7 @@ class Engine:
 @pytest.fixture
 def daemon(monkeypatch):
     made = Engine()
-    monkeypatch.setattr(connection, "LocalEngineClient", lambda *_: made)
+    monkeypatch.setattr(engine_start, "LocalEngineClient", lambda *_: made)
     monkeypatch.setattr(despawn, "LocalEngineClient", lambda *_: made)
     monkeypatch.setattr(asking, "_read_answer", lambda: "y" if made.answers.pop(0) else "n")
     monkeypatch.setattr(os, "isatty", lambda number: number == 0)
@@ -119,7 +121,7 @@ def test_spawn_fails_if_the_plan_cannot_be_read(daemon):
 
 def test_spawn_plans_nothing_if_the_daemon_cannot_start(daemon, monkeypatch):
     daemon.endpoint = ""
-    monkeypatch.setattr(connection.services, "find_sotd_executable", lambda: "false")
+    monkeypatch.setattr(services, "find_sotd_executable", lambda: "false")
     with pytest.raises(RefusedError):
         daemon.spawn("--yes")
     assert daemon.writes == []

@@ -104,6 +104,15 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """For a copy: the key, state and name of each of the list's tasks that has run at home."""
     attachment_notes: tuple[tuple[int, str], ...] = ()
     """For a copy: the text with which home has attached files to a task, by its line or else its position."""
+    proposal: str = ""
+    """The id of the agent's proposal whose text `source` has."""
+
+
+@frozen
+class DeclineProposal(Command[CommandOutcome], name="decline_proposal", if_refused=""):
+    """Close an agent's open proposal, and tell it."""
+
+    id: str
 
 
 @frozen

@@ -34,6 +34,7 @@ from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolve
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
+from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.engine.terminals.environment import planned_environment
@@ -57,6 +58,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.planned.agent_choice import AgentChoice
     from sot_tui.engine.planned.planning import DraftPlan
+    from sot_tui.fleet.planned.proposals import Proposal
 
 
 @asynccontextmanager
@@ -78,7 +80,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (not needed to draw the first list)
     from sot_tui.engine.planned.trials import agents, base  # noqa: PLC0415  (as above)
 
-    if command.machine:
+    if command.machine and not command.proposal:
         return await _plan_on_server(context, command)
     core = context.core
     trials = context.get(agents.AgentTrials)
@@ -93,9 +95,9 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
             return TaskPlan(succeeded=True, message="These tasks were already planned")
+        proposal = await context.get(ProposalStore).check_request(command) if command.proposal else None
         parse_tries(str(command.tries))
-        if command.time_limit is None:
-            command = replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
+        command = _with_time_limit(core, command)
         account = UsagePlan(command.agent, agent_choice.find_login_folder(command.agent, environ))
         when = await context.get(ConditionJudge).resolve(command.when, plan=account, preview=command.preview)
         draft = await context.in_thread(
@@ -114,12 +116,11 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             _refuse_for(warnings, {*DOUBTS, SANDBOX})
         report = await base.examine_base(context, command, draft.tasks[0])
         if not command.preview:
-            stored = [one._replace(size=command.size, keys=keys) for one, keys in zip(stored, draft.keys, strict=True)]
-            stored = [one._replace(planned_after=TurnMark(core.fleet.last_turn_number)) for one in stored]
             await context.in_thread(choice.remember_mode)
-            with planned_environment.keep_environment(core.environ, shell.variables, stored) as kept:
+            completed = _complete_tasks(core, command, draft, stored)
+            with planned_environment.keep_environment(core.environ, shell.variables, completed) as kept:
                 await store.save(*kept, plan=command.id)
-            core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(stored)} in {project}"))
+            await _record_plan(core, draft.tasks, proposal)
         elif command.try_agent in choice.agents:
             _refuse_for(warnings, {SANDBOX})
             if trial := await context.in_thread(trials.draft_task, command, choice):
@@ -149,6 +150,27 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         running_trials=running_trials,
         last_machine=await context.in_thread(_read_last_machine, core, command, project),
     )
+
+
+async def _record_plan(core: EngineCore, tasks: Sequence[PlannedTask], proposal: Proposal | None) -> None:
+    core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
+    if proposal:
+        await core.get(ProposalStore).record_plan(proposal, tasks)
+
+
+def _with_time_limit(core: EngineCore, command: PlanTasks) -> PlanTasks:
+    if command.time_limit is not None:
+        return command
+    return replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
+
+
+def _complete_tasks(
+    core: EngineCore, command: PlanTasks, draft: DraftPlan, stored: Sequence[StoredTask]
+) -> list[StoredTask]:
+    """Add what only a stored task needs."""
+    last_turn = TurnMark(core.fleet.last_turn_number)
+    pairs = zip(stored, draft.keys, strict=True)
+    return [task._replace(size=command.size, keys=keys, planned_after=last_turn) for task, keys in pairs]
 
 
 async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:

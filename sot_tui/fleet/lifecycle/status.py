@@ -97,7 +97,7 @@ def _can_answer_come(fleet: Fleet, asker: AgentView, now: float) -> bool:
     """Follow the open questions from agent to agent, until one of them can move."""
     chain = [asker]
     for agent in chain:  # it grows by the agents that were asked
-        if _can_move(fleet, agent, now):
+        if can_move(fleet, agent, now):
             return True
         wait = waits.find_wait(fleet, agent, now)
         if wait and wait.cause is Cause.WAIT and _can_anything_move(fleet, agent, now):
@@ -109,10 +109,10 @@ def _can_answer_come(fleet: Fleet, asker: AgentView, now: float) -> bool:
 
 def _can_anything_move(fleet: Fleet, waiter: AgentView, now: float) -> bool:
     """Return whether a task that could end this one's wait goes on without the user, or has only just stopped."""
-    return any(_can_move(fleet, agent, now) for agent in (waiter, *_list_peers(fleet, waiter)))
+    return any(can_move(fleet, agent, now) for agent in (waiter, *_list_peers(fleet, waiter)))
 
 
-def _can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
+def can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
     """Return whether a task goes on without the user, or stopped less than `QUIET_SECS` ago.
 
     A task that only waits for others does not count, or two tasks could keep each other waiting for ever.

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
+    from sot_tui.fleet.planned.proposals import Proposal
 
 
 _STOPPED = frozenset({State.BLOCKED, State.ERROR, State.INTERRUPTED})
@@ -35,6 +36,7 @@ class AttentionReason(Enum):
     """The reasons why an agent or the registry lock needs the user's attention."""
 
     BLOCKED = "it is waiting for your answer"
+    PROPOSAL = "it proposes a list of tasks"
     ERROR = "its turn failed"
     LIMITED = "a limit has stopped it"
     CRASHED = "it crashed"
@@ -103,6 +105,13 @@ def is_snoozed(agent: AgentView) -> bool:
     return agent.snooze is not None and agent.snooze == capture_state_for_snooze(agent)
 
 
+def find_proposal(fleet: Fleet, agent: AgentView) -> Proposal | None:
+    """Return an agent's open proposal. A planned task has none, whatever the file says."""
+    proposal = fleet.proposals.get(agent.address) if fleet.proposals else None
+    is_own = proposal is not None and proposal.is_from(agent.address, agent.workspace_id)
+    return proposal if is_own and not agent.task else None
+
+
 def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: float) -> AttentionItem | None:
     """Return why an agent needs the user, even if the user has snoozed it."""
     if agent.is_user:
@@ -111,6 +120,9 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
     task = agent.planned_task
     if task:
         return AttentionItem(agent, AttentionReason.HELD, task.held_since) if task.held_since else None
+    proposal = find_proposal(fleet, agent)
+    if proposal and not agent.has_open_dialog(now):
+        return AttentionItem(agent, AttentionReason.PROPOSAL, proposal.proposed_at)
     if agent.status(now).is_logged_out and list_agents_with_same_expired_login(fleet, agent, now)[0].id != agent.id:
         return None  # one login is one need
     need = _find_need_of_agent(fleet, agent, now)

@@ -7,6 +7,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.notice_policy import find_stalled_mail
+from sot_tui.fleet.status.attention import find_proposal
 from sot_tui.fleet.status.stopped_agents import (
     is_first_to_hit_usage_limit,
     list_agents_at_same_usage_limit,
@@ -81,6 +82,9 @@ def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
     state = derived.state
     queue = agent.stuck_queue
     stall = find_stalled_mail(fleet, agent, now)
+    proposal = find_proposal(fleet, agent)
+    if proposal and not agent.has_open_dialog(now):
+        return f"A list of tasks: {proposal.first_line}"
     if state is State.LIMITED:
         return _describe_limit(agent, now) + _describe_others_at_limit(fleet, agent, now)
     if derived.is_logged_out:

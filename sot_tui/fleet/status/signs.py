@@ -34,6 +34,7 @@ _CANNOT_LAND = Sign(State.ERROR, "cannot land")
 
 _SIGN_OF_NEED = {
     AttentionReason.BLOCKED: _ASKS,
+    AttentionReason.PROPOSAL: Sign(State.BLOCKED, "proposes"),
     AttentionReason.ERROR: _FAILED,
     AttentionReason.CRASHED: Sign(State.ERROR, "crashed"),
     AttentionReason.UNDELIVERED: Sign(State.ERROR, "not sent"),

@@ -84,6 +84,10 @@ _ROW_LIMITS = (
 """Each is tighter than the one before, in the order that the module's docstring gives."""
 
 
+def name_section(section: AgentListSection) -> str:
+    return "Needs you" if section is AgentListSection.NEEDS else section.label.capitalize()
+
+
 def _expand_entries(entries: Sequence[AgentListRow], limits: _RowLimits) -> list[AgentListRow]:
     """Give each entry as many rows as it wants and `limits` allows."""
     rows: list[AgentListRow] = []
@@ -129,7 +133,7 @@ class AgentListRowArranger:
         rows = []
         for section, group in groupby(entries, attrgetter("section")):
             members = list(group)
-            text = "Needs you" if section is AgentListSection.NEEDS else section.label.capitalize()
+            text = name_section(section)
             if self.settled.issuperset(entry.key for entry in members):
                 text = _SETTLED.capitalize()
             held = len(self.held.intersection(entry.key for entry in members))

@@ -286,7 +286,7 @@ class ActionAvailability:
             return f"{line.caption} has ended. Press {key_label_for('run_again')} to run it again"
         return ""
 
-    def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911  (one case for each action)
+    def should_show_key_hint(self, name: str) -> bool:  # noqa: C901, PLR0911, PLR0912  (one case each)
         """Return whether to list an action in the key hints. Rarely useful actions work but are not listed."""
         line = self._selection.selected_entry
         machine_state = self._selection.selected_agent_machine_state
@@ -295,6 +295,8 @@ class ActionAvailability:
                 return bool(planned.ACTION_LABELS[name])
             case "open" if self._answerer.has_ticked_options:
                 return False
+            case "open" if line and line.why is AttentionReason.PROPOSAL:
+                return True
             case "open" | "type" if session := self._selection.selected_external_session:
                 return pane_actions.can_jump_to_tmux_pane(self._pane.app, session)
             case "open":
@@ -345,6 +347,8 @@ class ActionAvailability:
             return ()
         if line.agent.planned_task:
             return (*planned.ACTION_LABELS, *EVERYDAY_ACTIONS)
+        if line.why is AttentionReason.PROPOSAL:
+            return ("open", "reply", "to_terminal", *EVERYDAY_ACTIONS)
         if line.is_offered:
             return ("merge", "changes", *EVERYDAY_ACTIONS)
         # A task that awaits review or merging offers those steps first, whatever its agent's state.
@@ -373,6 +377,8 @@ class ActionAvailability:
             return self._label_end_key(line) or action.label
         if action.name == "merge":
             return self._label_merge_key()
+        if action.name == "open" and line and line.why is AttentionReason.PROPOSAL:
+            return "plan"
         if action.name in {"open", "type"} and self._selection.selected_external_session:
             return "go to pane"
         if action.name == "feedback" and line:

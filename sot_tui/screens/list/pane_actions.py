@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING
 
 from sot_tui.caller import tmux_jump
 from sot_tui.engine.client import CommandOutcome, EnterTask
+from sot_tui.fleet.status.attention import AttentionReason, find_proposal
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.base_screen import ActionGroup, BaseScreen, in_worker
+from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.conversation.values import transcript_for_agent
 
 if TYPE_CHECKING:
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.planned.proposals import Proposal
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.list.terminal_focus import TerminalFocusController
@@ -47,7 +49,22 @@ class PaneActions(ActionGroup):
         self._seen = seen
         self._has_jumped = False
 
-    def action_open(self, *, types: bool = True) -> None:
+    def action_open(self) -> None:
+        """Open what the selected agent proposes, or else go to the agent."""
+        line = self.selection.get_selected_entry_or_raise()
+        proposal = find_proposal(self.dashboard.get_machine(line).fleet, line.agent)
+        if proposal and line.why is AttentionReason.PROPOSAL:
+            self._open_proposal(line, proposal)
+        else:
+            self.action_type()
+
+    @in_worker(OPENING)
+    async def _open_proposal(self, line: AgentListEntry, proposal: Proposal) -> None:
+        from sot_tui.screens.planned.proposal_dialog import open_proposal  # noqa: PLC0415  (not in the first frame)
+
+        await open_proposal(self._screen, line, proposal)
+
+    def action_type(self, *, types: bool = True) -> None:
         """Go to the selected agent, wherever it runs. With `types` false, its terminal opens for reading only.
 
         An agent that has neither a terminal nor a session to go to opens its messages instead.
@@ -68,9 +85,8 @@ class PaneActions(ActionGroup):
             open_inbox_of_line(self._screen, line, self._seen)
 
     def action_scroll_back(self) -> None:
-        self.action_open(types=False)
+        self.action_type(types=False)
 
-    action_type = action_open
     action_to_terminal = action_scroll_back
 
     def _resume_and_enter(self, line: AgentListEntry, row: str) -> None:

@@ -147,7 +147,7 @@ def _describe_activity(fleet: Fleet, line: AgentListEntry, now: float) -> str:
     # The first branch that applies decides. If none does, the text is the summary of the agent's status.
     if line.why is AttentionReason.UNDELIVERED or (state is State.ERROR and agent.queue.continuation):
         text = "A prompt was not delivered" if state is State.ENDED else _capitalize_first(text)
-    elif line.why is AttentionReason.UNTOLD:
+    elif line.why in {AttentionReason.UNTOLD, AttentionReason.PROPOSAL}:
         text = _capitalize_first(text)
     elif news:
         # A pull request's news replaces the summary only if it is why the user is needed, or the agent has ended.
@@ -220,6 +220,9 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
     The note shows a question that is not visible in the terminal, a usage limit, a failure, or how the agent ended.
     """
     verdict = line.agent.status(now)
+    if line.why is AttentionReason.PROPOSAL:
+        note = f"It proposes a list of tasks. In the list, {key_label_for('open')} shows the plan"
+        return show.make_sanitized_content(note, "$state-blocked")
     if line.state is State.BLOCKED and (verdict.fact or verdict.source == REGISTRY):
         return _LINES.join(
             [

@@ -63,10 +63,11 @@ _NOTE_ROWS = 3
 
 
 class Unplanned(Enum):
-    """Why the form's task was not planned."""
+    """Why the form's task, or an agent's proposal, was not planned."""
 
     CANCELLED = auto()
     ONE_TASK = auto()
+    DECLINED = auto()
 
 
 def _cycle(choices: Sequence[T], current: T) -> T:
@@ -101,7 +102,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         super().__init__(machine_state)
         self.request = request
         self.plan = plan
-        self._may_be_one = may_be_one
+        self._alternative = "One task" if may_be_one else ""
+        """The label of the third button, if there is one."""
         self._rows: list[PlanRow] = []
         self._shows_earlier_lines = False
         self._warnings: list[PlanWarning] = []
@@ -131,8 +133,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             with Horizontal(id="plan-buttons"):
                 yield ConfirmationButton("Cancel", "back", id="plan-back")
                 yield ConfirmationButton("Start", "confirm", id="plan-confirm", variant="primary")
-                if self._may_be_one:
-                    yield ConfirmationButton("One task", "confirm_alternative", id="plan-confirm_alternative")
+                if self._alternative:
+                    yield ConfirmationButton(self._alternative, "confirm_alternative", id="plan-confirm_alternative")
             yield KeyHintLine(self.KEY_CONTEXT)
 
     def on_mount(self) -> None:
@@ -191,8 +193,6 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self._warnings = [*self._clone_warnings, *plan_text.sort_warnings(self.request, plan)]
         self._error = ""
         self._waits = plan_text.describe_waits(plan, self._reading, self.machine_state.now())
-        all_tasks_wait = all(self._waits.values())
-        self.get_cached_child("plan-confirm", ConfirmationButton).set_text("Plan" if all_tasks_wait else "Start")
         self._agent_names = {}
         if len(plan.agents) > 1:
             pairs = zip(self._waits, plan.tasks, strict=False)
@@ -202,6 +202,25 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             self._select_nearest_row(selected.line)
         elif selected in self._rows:  # a trial's result may have put another warning in its place
             self._lines.select_key(str(self._rows.index(selected) + 1))
+
+    def _label_confirm_button(self) -> None:
+        button = self.get_cached_child("plan-confirm", ConfirmationButton)
+        label = self._choose_confirm_label()
+        if button.text != label:
+            button.set_text(label)
+
+    def _choose_confirm_label(self) -> str:
+        all_tasks_wait = all(self._waits.values())
+        return "Plan" if all_tasks_wait else "Start"
+
+    def _name_author(self) -> str:
+        """Return what the title says about who wrote the list, if that was not the user."""
+        return ""
+
+    def _list_further_rows(self, width: int) -> list[PlanRow]:
+        """Return the rows that follow the warnings."""
+        del width
+        return []
 
     def _select_nearest_row(self, line_number: int) -> None:
         """Move the cursor to the row for this line of the task list, or else to the last one above it."""
@@ -219,7 +238,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         head = plan_text.format_settings(settings, width, is_compact=False)
         remarks = self._wrap_remarks(width - _ROW_MARGIN_CELLS)
         lines = self._reading.lines if self._shows_earlier_lines else fold_earlier_lines(self._reading.lines)
-        self._rows = [*lines, *self._warnings]
+        self._rows = [*lines, *self._warnings, *self._list_further_rows(width - _ROW_MARGIN_CELLS)]
         # The note has a fixed height, so that the list does not move with the cursor.
         note_rows = _NOTE_ROWS if self._warnings or self._error else 0
         available_rows = self.app.size.height - _FRAME_ROWS - note_rows
@@ -237,6 +256,7 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
         self.set_widget_text("plan-notes", Content("\n").join(notes))
         self._lines.styles.height = min(list_rows, len(self._rows)) + _BORDER_ROWS
         self._viewer.styles.height = list_rows + _BORDER_ROWS
+        self._label_confirm_button()
         self.update_key_hint_line()
 
     def _wrap_remarks(self, width: int) -> list[str]:
@@ -251,7 +271,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def _format_title(self, width: int) -> Content:
         tasks = self.plan.tasks
         project = os.path.basename(tasks[0].project if tasks else self.request.root)
-        title = self._place.machine.prefix_title_with_machine(f"Plan {pluralize(len(tasks), 'task')} in {project}?")
+        question = f"Plan {pluralize(len(tasks), 'task')} in {project}{self._name_author()}?"
+        title = self._place.machine.prefix_title_with_machine(question)
         if self._warnings:
             title += f"  {pluralize(len(self._warnings), 'warning')}, after the tasks"
         return show.make_sanitized_content(show.fit_to_width(title, width), "b")

@@ -19,7 +19,14 @@ class FoldedLines(NamedTuple):
     text: str
 
 
-PlanRow = ListLine | FoldedLines | PlanWarning | str
+class QuotedLine(NamedTuple):
+    """One screen line of a proposed list's text."""
+
+    number: int
+    text: str
+
+
+PlanRow = ListLine | FoldedLines | QuotedLine | PlanWarning | str
 """A string is a remark that does not fit below the list."""
 
 
@@ -48,6 +55,8 @@ def describe_row(row: PlanRow, waits: Mapping[ListLine, str], agent_names: Mappi
         return RowText(row, style="dim")
     if isinstance(row, FoldedLines):
         return RowText(row.text, marker="▸", style="dim")
+    if isinstance(row, QuotedLine):
+        return RowText(row.text, marker="│")
     if isinstance(row, PlanWarning):
         return RowText(row.problem, marker="!", style="strong")
     if row in waits:

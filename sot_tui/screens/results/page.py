@@ -35,7 +35,7 @@ from sot_tui.work import summary
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sot_tui.base.git.status import PredictedConflict
+    from sot_tui.base.git.status import GitStatus, PredictedConflict
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.values import Fleet
@@ -106,6 +106,10 @@ class TaskPage:
         self._messages = messages
 
     @property
+    def exchanges(self) -> Sequence[Exchange]:
+        return self._exchanges
+
+    @property
     def last_answer(self) -> str:
         return f"{self._exchanges[-1].answer}\n{self._exchanges[-1].after_mail}" if self._exchanges else ""
 
@@ -130,6 +134,26 @@ class TaskPage:
             PagePart("Pull request", status_text.describe_pull_request(line, now)),
             *exchanges[_EXCHANGE_PARTS:],
         ]
+
+    def list_closing_parts(self, machine: MachineState, line: AgentListEntry) -> list[PagePart]:
+        """Return what stands for the diff and its comments outside the review."""
+        git = status_text.find_git_status(machine.fleet, line)
+        review = machine.fleet.reviews.get(line.folder)
+        has_review = review is not None and review.format_badge(git, line.agent.session)
+        return [
+            PagePart("Review", review.describe() if review and has_review else ""),
+            PagePart("Files", _list_files(git), "second"),
+        ]
+
+
+def _list_files(git: GitStatus | None) -> str:
+    if git is None or git.totals is None or not git.totals.files:
+        return ""
+    rows = [summary.format_change_totals(git.totals)]
+    for file in git.largest_files:
+        counts = "".join(span.text for span in status_text.format_line_counts_or_git_status(file))
+        rows.append(f"{show.sanitize(file.path)}  {' '.join(counts.split())}")
+    return "\n".join(rows)
 
 
 def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list[PagePart]:

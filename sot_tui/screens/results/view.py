@@ -9,12 +9,9 @@ from textual.content import Content
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.results.page import PagePart, PageRow, TaskPage, lay_out_page
-from sot_tui.screens.reviews import status_text
-from sot_tui.work import summary
+from sot_tui.screens.results.page import PageRow, TaskPage, lay_out_page
 
 if TYPE_CHECKING:
-    from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import MachineState
 
@@ -57,14 +54,7 @@ class TaskResultView(show.SanitizedTextWidget):
         if self._shown is None:
             return
         machine, line, width, max_rows = self._shown
-        git = status_text.find_git_status(machine.fleet, line)
-        review = machine.fleet.reviews.get(line.folder)
-        has_review = review is not None and review.format_badge(git, line.agent.session)
-        parts = (
-            *self._page.list_parts(machine, line),
-            PagePart("Review", review.describe() if review and has_review else ""),
-            PagePart("Files", _list_files(git), "second"),
-        )
+        parts = (*self._page.list_parts(machine, line), *self._page.list_closing_parts(machine, line))
         rows = lay_out_page(parts, width)[:-1]
         shown = [_convert_row(row) for row in rows[:max_rows]]
         if len(rows) > max_rows:
@@ -74,13 +64,3 @@ class TaskResultView(show.SanitizedTextWidget):
 
 def _convert_row(row: PageRow) -> Content:
     return Content.assemble(*((text, " ".join(_STYLES[name] for name in part.split())) for text, part in row))
-
-
-def _list_files(git: GitStatus | None) -> str:
-    if git is None or git.totals is None or not git.totals.files:
-        return ""
-    rows = [summary.format_change_totals(git.totals)]
-    for file in git.largest_files:
-        counts = "".join(span.text for span in status_text.format_line_counts_or_git_status(file))
-        rows.append(f"{show.sanitize(file.path)}  {' '.join(counts.split())}")
-    return "\n".join(rows)

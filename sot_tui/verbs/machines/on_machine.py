@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 
-RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn", "away", "merge"})
+RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn", "plan", "away", "merge"})
 """The subcommands whose `main` takes the machine as its second argument."""
 _CHUNK = 1 << 16
 

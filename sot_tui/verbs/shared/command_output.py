@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from sot_tui.base.errors import SotError
-from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.verbs.shared.console import print_stderr, quote_on_stderr
 from sot_tui.work import project
 from sot_tui.work.working_copy import approval, question
 
@@ -34,7 +34,7 @@ class CommandOutputForwarder:
         if len(self._buffer) > _MAX_LINE_BYTES:
             data += b"\n"  # break an endless line, so that the buffer stays small
         complete, _, self._buffer = (self._buffer + data).rpartition(b"\n")
-        print_stderr(*(f"  {line}" for line in project.split_output_into_lines(complete)))
+        quote_on_stderr(*(f"  {line}" for line in project.split_output_into_lines(complete)))
 
 
 def print_missing_settings(prefix: str, folder: str) -> None:

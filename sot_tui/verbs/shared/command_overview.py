@@ -3,25 +3,25 @@
 from __future__ import annotations
 
 _EVERYDAY = {
-    "Start and stop agents": "spawn worktree-new despawn",
+    "Start agents": "setup spawn plan",
     "Follow and answer them": "list needs answer prompt",
-    "Review their work": "changes merge find",
-    "Set up": "setup doctor",
+    "Review and land their work": "show accept reject merge despawn",
 }
 """The short help has to fit on a 24-line screen, together with the shell's next prompt."""
 _OTHERS = {
-    "More about your agents": "explain review finished away web probe",
+    "More about your agents": "explain changes review find finished away web probe",
     "Messages": "send poll ask wait relay",
-    "Worktrees": "worktree-status worktree-sync worktree-clean",
+    "Worktrees": "worktree-new worktree-status worktree-sync worktree-clean",
     "Installation": "machine hooks service install completion man",
     "Phone notifications": "notify notifyd session-metadata",
-    "Troubleshooting": "info record screen self-audit lock-clear",
+    "Troubleshooting": "doctor info record screen self-audit lock-clear",
     "Run by agents and scripts": "join leave status context session-start hook prompt-channel",
 }
 _HEAD = """\
 Run many coding agents, and see at a glance which one needs you.
 Examples: sot-tui                                open the dashboard
           sot-tui spawn --task 'fix the tests'   start an agent on a task
+          sot-tui plan tasks.md                  run a list of tasks
 Usage:    sot-tui [--on HOST] [--readonly | --version | COMMAND [ARGS...]]
 """
 _OPTIONS = """\

@@ -2,6 +2,9 @@
 
 stdout carries data and stderr diagnostics (RES-01, RES-02). Both are written straight to their descriptors. A pipe gets
 no escape sequence; on a terminal, all control characters in untrusted text are escaped.
+
+The protocol's messages name its `comm-*.sh` scripts. Scripts and pipes get them unchanged. Somebody who has typed a
+`sot-tui` command at a terminal gets the names of commands instead.
 """
 
 from __future__ import annotations
@@ -27,6 +30,35 @@ _ADVICE = {
     "the registry could not be read": "`sot-tui doctor` says why, and how to repair it.",
 }
 """Advice to add to error messages whose wording the protocol fixes."""
+_typed_command = ""
+"""The subcommand that this process runs; empty if it was run through a `comm-*.sh` script."""
+
+
+def set_typed_command(verb: str) -> None:
+    global _typed_command  # noqa: PLW0603  (a process runs one command, and every layer prints its errors here)
+    _typed_command = verb
+
+
+def is_typed_at_terminal() -> bool:
+    """Return whether this is a `sot-tui` command, and not a script, whose messages go to a terminal."""
+    return bool(_typed_command) and os.isatty(ERR)
+
+
+def name_typed_commands(message: str) -> str:
+    """At a terminal, begin a message with the command that was typed, and put commands in place of scripts."""
+    if not is_typed_at_terminal():
+        return message
+    speaker, colon, rest = message.partition(": ")
+    if "comm-" not in message and speaker != "sot-tui":
+        return message
+    from sot_tui.setup.scripts import SCRIPTS  # noqa: PLC0415  (only needed for such a message)
+
+    if colon and speaker in {"sot-tui", *SCRIPTS}:
+        message = f"sot-tui {_typed_command}: {rest}"
+    for script, verb in SCRIPTS.items():
+        # After a slash, the name is part of a file's path.
+        message = message.replace(f" {script}", f" sot-tui {verb}").replace(f"({script}", f"(sot-tui {verb}")
+    return message
 
 
 def write_stdout(text: str | bytes) -> None:
@@ -35,9 +67,14 @@ def write_stdout(text: str | bytes) -> None:
     Bytes are mail, which the protocol passes to a pipe unchanged.
     """
     decoded = text if isinstance(text, str) else text.decode("utf-8", "surrogateescape")
+    is_exact = isinstance(text, bytes) and not os.isatty(OUT)
+    write_styled_stdout(decoded if is_exact else sanitize_for_stdout(decoded))
+
+
+def write_styled_stdout(text: str) -> None:
+    """Write text that has escape sequences of our own. The caller must have sanitized all that is untrusted."""
     try:
-        is_exact = isinstance(text, bytes) and not os.isatty(OUT)
-        _write_text_to_descriptor(OUT, decoded if is_exact else sanitize_for_stdout(decoded))
+        _write_text_to_descriptor(OUT, text)
     except OSError as error:
         pipe_closed = isinstance(error, BrokenPipeError)
         raise StdoutWriteError(f"the output could not be written: {error.strerror}", quiet=pipe_closed) from error
@@ -59,7 +96,12 @@ def print_json(value: object) -> None:
 
 
 def print_stderr(*lines: str) -> None:
-    """Print lines to stderr, ignoring write errors.
+    """Print messages to stderr, ignoring write errors."""
+    quote_on_stderr(*map(name_typed_commands, lines))
+
+
+def quote_on_stderr(*lines: str) -> None:
+    """Print lines to stderr without rewording them, as for the user's own text.
 
     Embedded line breaks are replaced, so untrusted text cannot pose as another message from this program.
     """
@@ -100,7 +142,14 @@ def report_failure(message: str, *, advise: bool = False) -> ExitCode:
 
 
 def report_usage_error(usage: str, message: str) -> ExitCode:
-    """Print an error and the usage text, and return the usage exit code."""
+    """Print an error and the usage text, and return the usage exit code.
+
+    At a terminal, the whole help would push the error off the screen, so only its `Usage:` lines follow.
+    """
+    _, heading, rest = usage.partition("Usage:")
+    if heading and is_typed_at_terminal():
+        forms, _, _ = rest.rstrip("\n").partition("\n\n")
+        usage = f"{heading}{forms}\nFor examples: sot-tui {_typed_command} --help"
     print_stderr(message, *usage.rstrip("\n").split("\n"))
     return ExitCode.USAGE
 

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import time
-
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.pulls import status_text
-from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot, work_status
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import changes, diff, summary
 from sot_tui.work.pulls.tracking import PullRequestTracker
@@ -28,8 +26,6 @@ Examples:
 Usage: sot-tui changes @AGENT [--json]
 """
 _GITHUB_TIMEOUT_S = 5
-_LIST_TIMEOUT_S = 10
-_THREADS = 4
 
 
 def main(argv: list[str]) -> int:
@@ -72,23 +68,13 @@ def main(argv: list[str]) -> int:
 
 def add_git_status_to_agents_json(home: CommHome, agents: list[dict[str, Any]]) -> None:
     """Add a `git` key to each agent's JSON object, within one overall timeout and without contacting GitHub."""
-    import threading  # noqa: PLC0415  (few verbs need it)
-
-    # The threads share one iterator, so each folder is read once.
-    folders = iter({agent["work_folder"] for agent in agents if agent["here"] and agent["work_folder"]})
-    deadline = time.monotonic() + _LIST_TIMEOUT_S
+    snapshots = work_status.read_git_snapshots(
+        agent["work_folder"] for agent in agents if agent["here"] and agent["work_folder"]
+    )
     tracker = PullRequestTracker(home)
-    by_folder = {}
-
-    def read_git_status_of_folders() -> None:
-        for folder in folders:
-            facts = changes.read_git_snapshot(folder, deadline - time.monotonic())
-            by_folder[folder] = summary.git_state_as_json(facts, tracker.find_cached_pull_request(facts.work_tree))
-
-    threads = [threading.Thread(target=read_git_status_of_folders, daemon=True) for _ in range(_THREADS)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(deadline + 1 - time.monotonic())  # a dead mount would block forever
+    by_folder = {
+        folder: summary.git_state_as_json(facts, tracker.find_cached_pull_request(facts.work_tree))
+        for folder, facts in snapshots.items()
+    }
     for agent in agents:
         agent["git"] = by_folder.get(agent["work_folder"]) if agent["here"] else None

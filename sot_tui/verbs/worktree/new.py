@@ -22,6 +22,7 @@ from sot_tui.verbs.shared import attaching
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.verbs.spawn import print_undelivered_task, report_spawn_outcome, split_agent_arguments
 from sot_tui.wire import endpoints
 from sot_tui.work import new_worktree, project as projects, worktrees
@@ -46,8 +47,8 @@ Usage: sot-tui worktree-new SHORTNAME [--base BRANCH] [--agent AGENT] [--task TE
 
 Creates the folder <repo>-wt-SHORTNAME on a new branch, wt/SHORTNAME. Its agent is @<repo>-wt-SHORTNAME-<host>.
 The base is fetched first; if the local branch is merely behind, the worktree starts from the remote one.
-If a dashboard or the background service is running, and you ran `sot-tui join` or give --task or ARGS,
-the agent is started too; --no-row skips that. The task and ARGS work as in `sot-tui spawn`.
+If you give --task or ARGS, or ran `sot-tui join`, the agent is started too; --no-row skips that.
+The task and ARGS work as in `sot-tui spawn`.
 The ignored files in `git config sot-tui.copy` and .worktreeinclude are copied, and `sot-tui.setup` runs first.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
@@ -70,6 +71,8 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"{_PREFIX} {usage_error}")
     home = get_current_comm_home()
     task = attaching.read_task(args)
+    if (task.strip() or agent_args) and not args.has_option(_NO_ROW):
+        start_service_for_person(home)
     caller = identify_caller(home, needs_address=False)
     if caller.refusal:
         return report_failure(f"{_PREFIX} {caller.refusal}")

@@ -12,6 +12,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.status import reviews
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
+from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.work.reviews.comments import format_location
 from sot_tui.work.reviews.store import ReviewStore
@@ -49,6 +50,7 @@ def main(argv: list[str]) -> int:
     code = agent_lookup.run_on_agents_machine(home, ["review", *argv], args.positionals)
     if code is not None:
         return code
+    start_service_for_person(home)
     engine = LocalEngineClient(home, os.environ)
     if not engine.endpoint:
         return report_failure(f"sot-tui review: {NO_ENGINE}")

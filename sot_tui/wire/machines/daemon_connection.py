@@ -126,6 +126,20 @@ class RemoteDaemonConnection:
             raise RequestRefused(sanitize_line(response.error_message), response.error_code)
         return response.payload
 
+    def fetch_document(self, op: str) -> Any:
+        """Send a request whose reply is JSON text, perhaps in several parts, and return it parsed."""
+        reply = self.send_request(op)
+        text = str(reply.get("json"))
+        for _ in range(_MAX_PAGES):
+            if not isinstance(reply.get("more"), int):
+                try:
+                    return untrusted.parse_untrusted_json(text)
+                except ValueError as error:
+                    raise MachineUnreachable(f"what it sent is not understood: {error}") from error
+            reply = self.send_request("tui.more", ticket=reply["more"])
+            text += str(reply.get("json"))
+        raise MachineUnreachable("it sent a reply that is too long")
+
     def fetch_attention_items(self) -> dict[str, Any]:
         """Fetch the remote machine's items that need the user's attention, in the form of `sot-tui needs --json`."""
         needs: list[dict[str, Any]] = []

@@ -16,7 +16,7 @@ from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import parse_condition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListedTask, TaskList
 from sot_tui.fleet.planned.values import PlannedTask, parse_tries
-from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.verbs.shared.console import is_typed_at_terminal, print_result, print_stderr
 from sot_tui.verbs.shared.planned import places
 from sot_tui.verbs.shared.planned.connection import PlanConnection
 from sot_tui.verbs.shared.planned.plan_text import print_plan
@@ -30,23 +30,37 @@ if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
     from sot_tui.caller.spawning import SpawnRequest
     from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.planned.proposals import Proposal
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
-def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine: RemoteMachine | None) -> ExitCode:
-    """Show the plan, ask in a terminal if it has several tasks, and store it. Raises SotError."""
+class NotAgreedError(RefusedError):
+    """The user has answered no to the plan."""
+
+
+def plan_tasks(
+    home: CommHome,
+    args: ParsedArgs,
+    request: SpawnRequest,
+    machine: RemoteMachine | None,
+    proposal: Proposal | None = None,
+) -> ExitCode:
+    """Show the plan, ask in a terminal if it has several tasks or an agent wrote it, and store it. Raises SotError."""
     values = args.values_by_option_name
     now = home.clock.now()
     if request.label or request.name or request.endpoint:
         raise UsageError("a planned task takes no --label, --name or --endpoint")
-    if bool(request.task.strip()) == ("--tasks" in values):
+    if bool(request.task.strip()) == ("--tasks" in values or proposal is not None):
         raise UsageError("give either --task or --tasks")
     machine_name = machine.name if machine else ""
     may_ask = os.isatty(0) and not args.has_option("--yes", "--dry-run") and "--show" not in values
     with closing(PlanConnection(home, machine)) as connection:
         place = places.find_place(home, connection, request, args, may_ask=may_ask)
-        fields = _build_command_fields(args, request, now, is_local=machine is None or place.is_sent)
+        source = _read_list(args, proposal, is_local=machine is None or place.is_sent)
+        fields = _build_command_fields(args, request, source, now)
         fields["root"] = place.root
+        if proposal:
+            fields["proposal"] = proposal.id
         if place.is_sent:
             connection.plan_through_own_engine()
         if "--show" in values:
@@ -57,22 +71,23 @@ def plan_tasks(home: CommHome, args: ParsedArgs, request: SpawnRequest, machine:
         if machine and not place.is_sent:
             more = places.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
             plan = plan._replace(warnings=(*plan.warnings, *more))
-        will_ask = may_ask and len(plan.tasks) > 1
+        will_ask = may_ask and (len(plan.tasks) > 1 or proposal is not None)
         print_plan(plan, now, machine_name, will_ask=will_ask)
         if args.has_option("--dry-run"):
             return ExitCode.OK
         if will_ask:
             if not confirm_plan(connection, fields, plan, machine_name):
-                raise RefusedError("nothing was planned")
+                raise NotAgreedError("nothing was planned")
             connection.renew()
         planned = connection.plan(fields, id=os.urandom(12).hex()).tasks
     _print_confirmation(planned, len(plan.tasks), machine_name)
     return ExitCode.OK
 
 
-def _build_command_fields(args: ParsedArgs, request: SpawnRequest, now: float, *, is_local: bool) -> dict[str, Any]:
+def _build_command_fields(
+    args: ParsedArgs, request: SpawnRequest, source: TaskList | None, now: float
+) -> dict[str, Any]:
     values = args.values_by_option_name
-    source = _read_list(args, is_local=is_local)
     fields = {
         "tasks": [] if source else [encode_value(ListedTask(request.task))],
         "when": encode_value(parse_condition(values.get("--when", ""), now)),
@@ -105,29 +120,27 @@ def _print_confirmation(planned: tuple[PlannedTask, ...], count: int, machine: s
     where = f" on {machine}" if machine else ""
     message = f"Planned {count} {tasks}{where}. To cancel: sot-tui despawn {cancel}"
     print_result(sanitize_line(name_machine(message, machine)))
+    if is_typed_at_terminal():
+        print_stderr("To follow the work: sot-tui list")
 
 
-def _read_list(args: ParsedArgs, *, is_local: bool) -> TaskList | None:
+def _read_list(args: ParsedArgs, proposal: Proposal | None, *, is_local: bool) -> TaskList | None:
     values = args.values_by_option_name
-    path = values.get("--tasks")
-    if path is None:
+    if "--tasks" not in values and proposal is None:
         return None
-    for option, choices in (("--run", RUNS), ("--nested", NESTINGS)):
-        if values.get(option, choices[0]) not in choices:
-            raise UsageError(f"{option} takes {' or '.join(choices)}")
+    for option, allowed in (("--run", RUNS), ("--nested", NESTINGS)):
+        if values.get(option, allowed[0]) not in allowed:
+            raise UsageError(f"{option} takes {' or '.join(allowed)}")
     skip, keep = (
         _parse_lines(value for name, value in args.options if name == option) for option in ("--skip", "--keep")
     )
+    choices = TaskList(run=values.get("--run", ""), nested=values.get("--nested", ""), skip=skip, keep=keep)
+    if proposal:
+        return choices._replace(text=proposal.text, run=choices.run or proposal.run)
+    path = values["--tasks"]
     is_lasting_file = is_local and os.path.isfile(path) and not path.startswith("/dev/")
     known_as = os.path.abspath(path) if is_lasting_file else ""
-    return TaskList(
-        text=read_prompt_file(path) or "\n",
-        path=known_as,
-        run=values.get("--run", ""),
-        nested=values.get("--nested", ""),
-        skip=skip,
-        keep=keep,
-    )
+    return choices._replace(text=read_prompt_file(path) or "\n", path=known_as)
 
 
 def _parse_lines(values: Iterable[str]) -> tuple[int, ...]:

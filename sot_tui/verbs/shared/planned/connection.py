@@ -2,31 +2,28 @@
 
 from __future__ import annotations
 
-import os
 from contextlib import ExitStack
 
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import runner
 from sot_tui.base.clock import is_within
-from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.errors import SotError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.task_list import ListReport  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (decoding uses it)
-from sot_tui.setup import services
 from sot_tui.verbs.machines import remote_agents
-from sot_tui.wire.local_engine import LocalEngineClient
+from sot_tui.verbs.shared.engine_start import connect_or_start_service
 from sot_tui.work import git
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.wire.local_engine import LocalEngineClient
     from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
-_DAEMON_START_SECS = 90.0
 _FRESH_SECS = 20.0
 """A daemon without work exits after a minute, and the user may read a plan for longer."""
 
@@ -73,7 +70,7 @@ class PlanConnection:
 
     def plan(self, fields: Mapping[str, object], **more: object) -> Plan:
         if self._is_sent and self._machine:
-            own_engine = _connect_or_start_daemon(self._home, git.WRITE_TIMEOUT_S)
+            own_engine = connect_or_start_service(self._home, git.WRITE_TIMEOUT_S)
             reply = own_engine.run_command("plan_tasks", **fields, **more, machine=self._machine.name)
         else:
             reply = self.engine.run_command("plan_tasks", **fields, **more)
@@ -90,16 +87,4 @@ class PlanConnection:
     def _connect(self) -> LocalEngineClient | RemoteDaemonConnection:
         if self._machine:
             return self._sessions.enter_context(remote_agents.open_remote_daemon_session(self._home, self._machine))
-        return _connect_or_start_daemon(self._home)
-
-
-def _connect_or_start_daemon(home: CommHome, timeout: float | None = None) -> LocalEngineClient:
-    sotd = "" if LocalEngineClient(home, os.environ).endpoint else services.find_sotd_executable()
-    if sotd:
-        try:
-            started = runner.run_program([sotd, "stdio-bridge", "--start"], _DAEMON_START_SECS)
-        except OSError as error:
-            raise RefusedError(f"the daemon could not be started: {describe_error(error)}") from error
-        if started.code:
-            raise RefusedError(started.stderr.decode(errors="replace").strip().removeprefix("sotd: "))
-    return LocalEngineClient(home, os.environ, timeout)
+        return connect_or_start_service(self._home)

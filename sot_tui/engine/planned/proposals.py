@@ -1,0 +1,154 @@
+"""Shows the agents' open proposals, records what the user decides, and tells each proposer the outcome once."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.engine.checks.service import CheckService
+from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic, SendMessage
+from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.features import add_service
+from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.service_supervisor import wait_for_next_poll
+from sot_tui.engine.terminals.services import TerminalServices
+from sot_tui.fleet.planned import proposal_file
+from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
+from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values import RegistryReadStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.planned.values import PlannedTask
+
+POLL_SECS = 2.0
+_NO_LONGER_OPEN = "this proposal is no longer open, since it has been replaced or decided"
+
+
+class ProposalStore:
+    """Keeps `Fleet.proposals` in step with the file. Its methods raise RefusedError."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._lock = asyncio.Lock()
+        self.proposals: tuple[Proposal, ...] = ()
+        self.changed = asyncio.Event()
+
+    async def reload(self) -> None:
+        core = self._core
+        async with self._lock:
+            try:
+                proposals = await core.run_in_thread("storage", proposal_file.read_proposals, core.home, core.environ)
+            except SotError as error:
+                raise RefusedError(error.message) from error
+            if proposals != self.proposals:
+                self.proposals = proposals
+                core.update_fleet(proposals={proposal.address: proposal for proposal in proposals if proposal.is_open})
+                self.changed.set()
+
+    async def require_open(self, proposal_id: str) -> Proposal:
+        await self.reload()
+        found = next((proposal for proposal in self.proposals if proposal.id == proposal_id), None)
+        if found is None or not found.is_open:
+            raise RefusedError(_NO_LONGER_OPEN)
+        return found
+
+    async def check_request(self, request: PlanTasks) -> Proposal:
+        """Return the proposal that a request names, if it is still open and the request has exactly its text."""
+        proposal = await self.require_open(request.proposal)
+        if request.machine:
+            raise RefusedError("a proposed list runs on its agent's machine")
+        if request.source is None or (request.source.text, request.source.path) != (proposal.text, ""):
+            raise RefusedError("this is not the list that was proposed")
+        return proposal
+
+    async def record_plan(self, proposal: Proposal, tasks: Sequence[PlannedTask]) -> None:
+        planned = tuple(ProposedTask(task.id, task.listed_as) for task in tasks)
+        try:
+            await self.replace(proposal.id, proposal._replace(text="", tasks=planned))
+        except RefusedError as error:  # the tasks are stored already, so the plan has not failed
+            text = f"@{proposal.address} will not be told how its tasks end: {error.message}"
+            self._core.log_event(EventTopic.ROW, text, succeeded=False)
+
+    async def replace(self, proposal_id: str, replacement: Proposal | None) -> None:
+        """With None, only remove it. A proposal that its agent has made meanwhile stays."""
+        core = self._core
+
+        def change(stored: tuple[Proposal, ...]) -> list[Proposal]:
+            others = [proposal for proposal in stored if proposal.id != proposal_id]
+            return [*others, replacement] if replacement else others
+
+        try:
+            await core.pool.run(proposal_file.update_proposals, core.home, core.environ, change)
+        except SotError as error:
+            raise RefusedError(error.message) from error
+        await self.reload()
+
+
+@command_handler(DeclineProposal, log=EventTopic.ROW, rescan=False)
+async def _decline_proposal(context: CommandContext, command: DeclineProposal) -> CommandOutcome:
+    store = context.get(ProposalStore)
+    proposal = await store.require_open(command.id)
+    await store.replace(proposal.id, proposal._replace(text="", is_declined=True))
+    return CommandOutcome(succeeded=True, message="Declined the list. Its agent is told")
+
+
+class ProposerMessenger:
+    """Sends each decided proposal's one message, and then forgets the proposal."""
+
+    def __init__(self, core: EngineCore) -> None:
+        self._core = core
+        self._store = core.get(ProposalStore)
+
+    async def run(self, mark_healthy: Callable[[], None]) -> None:
+        store = self._store
+        await store.reload()
+        mark_healthy()
+        await self._core.get(TerminalServices).checked.wait()
+        while True:
+            store.changed.clear()
+            await self._tell_proposers()
+            if all(proposal.is_open for proposal in store.proposals):
+                await store.changed.wait()
+            else:
+                await wait_for_next_poll(POLL_SECS)
+
+    async def _tell_proposers(self) -> None:
+        core = self._core
+        if not self._store.proposals or core.fleet.registry.status is not RegistryReadStatus.PRESENT:
+            return
+        # Until these are loaded, a task would seem to be gone, or to have no check.
+        async with core.get(TaskStore):
+            pass
+        await core.get(CheckService).wait_for_stored_results()
+        for proposal in self._store.proposals:
+            agent = get_roster(core.fleet).at_address(proposal.address)
+            if proposal.is_from(agent.address, agent.workspace_id):
+                await self._tell_if_due(proposal)
+            elif proposal.row and proposal.row not in (*core.fleet.rows, *core.fleet.hidden_rows):
+                await self._store.replace(proposal.id, None)  # the user has removed its agent
+
+    async def _tell_if_due(self, proposal: Proposal) -> None:
+        from sot_tui.fleet.planned.proposal_outcomes import describe_outcome  # noqa: PLC0415  (not needed to draw the first list)
+
+        core = self._core
+        now = core.home.clock.now()
+        message = describe_outcome(core.fleet, proposal, now)
+        if message is None:
+            return
+        core.get(RegistryHeartbeatSender).keep_user_reachable()
+        roster = get_roster(core.fleet)
+        # Only a live address can send or get mail. An agent that is offline is told when it is back.
+        if all(roster.at_address(address).is_live(now) for address in (proposal.address, core.fleet.operator)):
+            outcome = await CommandContext(core).run_command(SendMessage(proposal.address, message))
+            if not outcome.succeeded:
+                raise RefusedError(outcome.message)  # the supervisor shows that, and tries again later
+            await self._store.replace(proposal.id, None)
+
+
+add_service("proposals", lambda core, healthy: ProposerMessenger(core).run(healthy))

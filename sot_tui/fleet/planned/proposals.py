@@ -1,0 +1,62 @@
+"""A list of tasks that an agent has proposed. It has no effect until the user plans it. No I/O."""
+
+from __future__ import annotations
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import NamedTuple
+
+MAX_CHARS = 20_000
+"""The user has to read all of it."""
+
+
+class ProposedTask(NamedTuple):
+    """A task that the user has planned from a proposal."""
+
+    id: str
+    name: str
+
+
+class Proposal(NamedTuple):
+    """It is open until the user plans or declines it, and is kept until its agent has been told the outcome."""
+
+    id: str
+    address: str
+    root: str
+    text: str
+    proposed_at: float
+    row: str = ""
+    """The proposer's terminal, if it is one of ours. A later agent with the same address has another."""
+    agent: str | None = None
+    """The agent that is suggested for the tasks."""
+    run: str = ""
+    """As in `TaskList`."""
+    tasks: tuple[ProposedTask, ...] = ()
+    is_declined: bool = False
+
+    @property
+    def is_open(self) -> bool:
+        return not (self.tasks or self.is_declined)
+
+    @property
+    def first_line(self) -> str:
+        return self.text.strip().partition("\n")[0].lstrip("#-* ")
+
+    def is_from(self, address: str, row: str) -> bool:
+        return (self.address, self.row) == (address, row)
+
+
+def check_proposed_text(text: str) -> None:
+    """Raise RefusedError unless the user can be shown every character that the tasks would get."""
+    if not text.strip():
+        raise RefusedError("the list is empty")
+    if len(text) > MAX_CHARS:
+        raise RefusedError(f"a proposal has at most {MAX_CHARS:,} characters, since your user reads all of it")
+    hidden = next((char for char in text if _is_invisible(char)), None)
+    if hidden:
+        raise RefusedError(f"the list has the invisible character U+{ord(hidden):04X}, which your user could not read")
+
+
+def _is_invisible(char: str) -> bool:
+    # Variation selectors count as printable, and a run of them can carry hidden text. U+FE0F alone makes an emoji.
+    is_selector = "\ufe00" <= char <= "\ufe0e" or "\U000e0100" <= char <= "\U000e01ef"
+    return is_selector or not (char.isprintable() or char in "\n\t\u00a0")

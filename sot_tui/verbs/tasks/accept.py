@@ -1,0 +1,60 @@
+"""`sot-tui accept`: accept a task's work, as the user last saw it."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.program import shell_quote
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.status.attention import find_proposal
+from sot_tui.verbs.tasks.decisions import DecisionCommand, send_decision
+from sot_tui.work import changes
+from sot_tui.work.reviews.store import ReviewStore
+
+if TYPE_CHECKING:
+    from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values import Fleet
+    from sot_tui.wire.local_engine import LocalEngineClient
+
+USAGE = """\
+Examples:
+  sot-tui accept shop/tax           accept the work that `sot-tui show shop/tax` has shown you
+  sot-tui accept tax docs           accept several tasks
+  sot-tui accept shop/tax --undo    take that back
+
+Usage: sot-tui accept @AGENT... [--undo]
+
+It merges nothing. `sot-tui merge` then lands exactly the files that you accepted.
+It refuses if the files have changed since you last saw them, with `sot-tui show` or in the dashboard's review.
+Only you can accept: agents, and shells started from the dashboard, cannot.
+"""
+
+
+def main(argv: list[str]) -> int:
+    return DecisionCommand("accept", USAGE, Phase.ACCEPTED, _accept).run(argv)
+
+
+def _accept(engine: LocalEngineClient, fleet: Fleet, line: AgentListEntry) -> str:
+    name = shell_quote(line.name)
+    task = line.task_status
+    if find_proposal(fleet, line.agent) and not line.has_result:
+        raise RefusedError(f"{line.name} proposes a list. To read it and decide: sot-tui plan @{name}")
+    if task is None:
+        raise RefusedError(f"{line.name} has no work to accept")
+    if not line.has_result or task.phase is Phase.LANDED:
+        raise RefusedError(f"{line.name} cannot be accepted: {task.reason}")
+    snapshot = changes.read_git_snapshot(line.folder)
+    if not snapshot.tree:
+        raise RefusedError(f"git cannot read the files of {line.name} in {line.folder}")
+    seen = ReviewStore(os.environ, line.folder).load_last_reviewed_version()
+    if seen.tree != snapshot.tree:
+        problem = "its files have changed since you saw them" if seen.tree else "you have not seen its work"
+        raise RefusedError(f"{line.name} is not accepted: {problem}. To read it: sot-tui show {name}")
+    send_decision(engine, "accept_task", line, version=snapshot.require_version())
+    if task.is_blocked:
+        return f"Accepted {line.name}, but it cannot land: {task.reason}"
+    if not snapshot.to_git_status_summary().can_merge:
+        return f"Accepted {line.name}, which has nothing to merge"
+    return f"Accepted {line.name}. To land it: sot-tui merge {name}"
