@@ -35,7 +35,14 @@ from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.planned import plan_text, settling
 from sot_tui.screens.planned.defaults import TIME_LIMITS, fill_in_defaults
-from sot_tui.screens.planned.plan_rows import FoldedLines, PlanRow, describe_row, fold_earlier_lines, paint_row
+from sot_tui.screens.planned.plan_rows import (
+    FoldedLines,
+    PlanRow,
+    QuotedLine,
+    describe_row,
+    fold_earlier_lines,
+    paint_row,
+)
 from sot_tui.screens.planned.trials import follow_trials
 from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.widgets.lines import LineList, LineNumberKeys, StyledTextSpan
@@ -233,14 +240,15 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
     def _redraw(self) -> None:
         """Lay out the dialog. If the tasks would not fit, the settings share rows and the remarks scroll."""
         width = self.usable_width(self.MAX_WIDTH)
-        plan = self.plan
-        settings = plan_text.list_settings(self.request, plan, self._reading, self._servers)
+        # With the cursor in a proposal's text, the settings and the note give their rows to it.
+        is_reading = isinstance(self._selected, QuotedLine)
+        settings = [] if is_reading else plan_text.list_settings(self.request, self.plan, self._reading, self._servers)
         head = plan_text.format_settings(settings, width, is_compact=False)
         remarks = self._wrap_remarks(width - _ROW_MARGIN_CELLS)
         lines = self._reading.lines if self._shows_earlier_lines else fold_earlier_lines(self._reading.lines)
         self._rows = [*lines, *self._warnings, *self._list_further_rows(width - _ROW_MARGIN_CELLS)]
         # The note has a fixed height, so that the list does not move with the cursor.
-        note_rows = _NOTE_ROWS if self._warnings or self._error else 0
+        note_rows = _NOTE_ROWS if (self._warnings and not is_reading) or self._error else 0
         available_rows = self.app.size.height - _FRAME_ROWS - note_rows
         needed_rows = _count_lines(head) + len(self._rows) + len(remarks)
         if needed_rows > available_rows or not self._rows:

@@ -157,7 +157,7 @@ def format_settings(settings: list[tuple[str, str]], width: int, *, is_compact: 
     half = width // 2
     rows: list[Content] = []
     open_row = None
-    label_cells = max(len(label) for label, _ in settings) + _LABEL_GAP_CELLS
+    label_cells = max((len(label) for label, _ in settings), default=0) + _LABEL_GAP_CELLS
     for label, value in settings:
         setting = show.format_with_hanging_indent(label, value, width, label_cells, _SETTING_ROWS)
         is_short = is_compact and setting.cell_length < half

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 async def open_proposal(screen: BaseScreen[Any], line: AgentListEntry, proposal: Proposal) -> None:
     """Let the user plan a proposal, decline it, or leave it open."""
     machine = screen.dashboard.get_machine(line)
+    author = f"{line.program} ({line.name})"
     request = PlanTasks(
         root=proposal.root,
         tasks=(),
@@ -44,9 +45,9 @@ async def open_proposal(screen: BaseScreen[Any], line: AgentListEntry, proposal:
     if not screen.is_open:
         return
     if plan.succeeded and plan.reading and plan.reading.lines:
-        result = await screen.push_screen_and_await_result(ProposalDialog(machine, request, plan, line.caption))
+        result = await screen.push_screen_and_await_result(ProposalDialog(machine, request, plan, author))
     else:
-        title = f"The list that {line.caption} proposes cannot be planned. Decline it?"
+        title = f"The list that {author} proposes cannot be planned. Decline it?"
         question = ConfirmDialog(machine, title, (("Why", plan.message),), "Decline")
         result = Unplanned.DECLINED if await screen.push_screen_and_await_result(question) else Unplanned.CANCELLED
     if result is not Unplanned.CANCELLED:
@@ -101,7 +102,9 @@ class ProposalDialog(PlanDialog):
             self.action_back()
         first = self._rows.index(unseen)
         self._lines.select_key(str(first + 1))
-        self._lines.scroll_to(y=first, animate=False, immediate=True)
+        self._redraw()
+        # The list has just grown, and can be scrolled only once it has its new height.
+        self.call_after_refresh(self._lines.scroll_to, y=first, animate=False, immediate=True)
 
     def action_confirm_alternative(self) -> None:
         self.dismiss(Unplanned.DECLINED)

@@ -93,7 +93,7 @@ def decide_about_proposal(
     proposal = find_proposal(fleet, line.agent)
     if proposal is None:
         raise RefusedError(f"{line.name} has no open proposal")
-    print_result(sanitize_line(f"{line.caption} wrote this list:"))
+    print_result(sanitize_line(f"{line.program} ({line.name}) wrote this list:"))
     for row in sanitize_lines(proposal.text.rstrip(), len(proposal.text) * 4).split("\n"):
         print_result(f"  > {row}")
     agent = args.values_by_option_name.get("--agent") or proposal.agent or request.agent
