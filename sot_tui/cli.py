@@ -104,6 +104,7 @@ _GUESSES = {
     ("land", "commit", "push", "pr"): "'merge'",
     ("reply", "tell", "say", "continue", "resume", "interrupt"): "'prompt'",
     ("attach", "open", "dashboard", "ui", "tui"): "sot-tui alone, which opens the dashboard",
+    ("undo", "revert"): "--undo after 'accept', 'reject' or 'merge'",
     ("search", "history"): "'find'",
     ("init", "config"): "'setup'",
 }

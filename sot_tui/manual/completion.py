@@ -116,7 +116,8 @@ def _complete_argument(program: str, before: list[str], word: str) -> list[str]:
     placeholders = (
         item for item in syntax.placeholders if not (has_handle and _is_address_placeholder(item)) or item in _REPEATED
     )
-    return [value for item in dict.fromkeys(placeholders) for value in _complete_placeholder(item, word)]
+    values = [value for item in dict.fromkeys(placeholders) for value in _complete_placeholder(item, word)]
+    return [value for value in values if value != ":folders" or ":files" not in values]  # files include folders
 
 
 def _is_address_placeholder(placeholder: str) -> bool:
@@ -144,6 +145,8 @@ def _complete_placeholder(placeholder: str, word: str) -> list[str]:
     values = placeholder.split("|") if placeholder.islower() else []
     if _is_address_placeholder(placeholder):
         values = _list_addresses_and_names(with_names=placeholder in _AGENT_PLACEHOLDERS)
+        if not any(name.lower().startswith(word.removeprefix("@").lower()) for name in values):
+            values = [name.partition("/")[2] for name in values if "/" in name]  # `tax` for `shop/tax`
     elif placeholder == "ACCOUNT":
         values = list(catalog.list_account_folders(catalog.DEFAULT, os.environ))
     elif placeholder == "AGENT":

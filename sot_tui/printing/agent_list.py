@@ -114,11 +114,14 @@ def _lay_out_entry(entry: entry_rows.EntryAppearance, name_cells: int) -> list[R
 
 
 def _suggest_next_command(lines: Sequence[AgentListEntry]) -> list[Row]:
-    """Return the command for the first line on which it is the user's move, as the dashboard's key line would."""
-    for line in lines:
-        if command := _choose_command(line):
-            return [(), (StyledTextSpan(f"Next: sot-tui {command}", "dim"),)]
-    return []
+    """Return the command for the first line on which it is the user's move, or else the one that lands their work."""
+    command = next(filter(None, map(_choose_command, lines)), "")
+    accepted = [line for line in lines if is_accepted(line) and not has_nothing_to_merge(line)]
+    if accepted and not command:
+        # One merge is about one project.
+        names = (shell_quote(line.name) for line in accepted if line.project == accepted[0].project)
+        command = f"merge {' '.join(names)}"
+    return [(), (StyledTextSpan(f"Next: sot-tui {command}", "dim"),)] if command else []
 
 
 def _choose_command(line: AgentListEntry) -> str:
@@ -127,6 +130,4 @@ def _choose_command(line: AgentListEntry) -> str:
         return f"plan @{name}"
     if line.why is AttentionReason.BLOCKED:
         return "needs"
-    if line.awaits_decision or line.why is AttentionReason.DONE:
-        return f"show {name}"
-    return f"merge {name}" if is_accepted(line) and not has_nothing_to_merge(line) else ""
+    return f"show {name}" if line.awaits_decision or line.why is AttentionReason.DONE else ""

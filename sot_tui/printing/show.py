@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, UnreadableError
@@ -14,6 +14,7 @@ from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_lines
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.signs import name_state
 from sot_tui.printing import changes, output
 from sot_tui.printing.snapshot import open_dashboard_state
@@ -24,7 +25,8 @@ from sot_tui.verbs.shared import agent_lookup, work_status
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
 from sot_tui.verbs.worktree.asking import find_engine_for_user
 from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.values import DiffRange, ReviewedVersion
+from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.work.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -45,6 +47,14 @@ Usage: sot-tui show @AGENT [--json]
 AGENT is a name from `sot-tui list`, or the part after its slash. A terminal shows a long page in $PAGER.
 The changes then count as seen by you, which `sot-tui accept` needs. An agent gets the files' names, and no diff.
 """
+
+
+class _Changes(NamedTuple):
+    rows: list[PageRow]
+    """The whole diff since the base."""
+    version: ReviewedVersion
+    new_files: list[str]
+    """The files that have changed since the user last saw the work."""
 
 
 def main(argv: list[str]) -> int:
@@ -112,13 +122,15 @@ def _describe_phase(machine: MachineState, line: AgentListEntry) -> str:
 
 def _print_task(machine: MachineState, line: AgentListEntry, page: TaskPage, engine: LocalEngineClient | None) -> None:
     """Print the page. With an `engine`, the reader is the user, who also gets the diff."""
-    heading = f"{line.name}: {line.title} ({_describe_phase(machine, line)})"
+    heading = f"{line.name}: {_describe_phase(machine, line)}"
     parts = _list_parts(machine, line, page)
     diff_rows: list[PageRow] = []
     seen = None
     if engine and line.folder in machine.fleet.git and not line.agent.planned_task:
         try:
-            diff_rows, seen = _read_changes(line.folder)
+            diff_rows, seen, new_files = _read_changes(line.folder)
+            if new_files:
+                parts.append(PagePart("Changed", f"since you last looked: {', '.join(new_files)}", "blocked"))
         except UnreadableError as error:
             parts.append(PagePart("Changes", f"could not be read: {error.message}", "removed"))
     if os.isatty(1):
@@ -128,15 +140,21 @@ def _print_task(machine: MachineState, line: AgentListEntry, page: TaskPage, eng
         write_stdout(_format_plain_page(heading, parts, diff_rows))
     if engine and seen:
         engine.run_command("mark_changes_seen", folder=line.folder, version=encode_value(seen))
-        _suggest_decision(line)
+        _suggest_next_commands(line)
 
 
-def _read_changes(folder: str) -> tuple[list[PageRow], ReviewedVersion]:
-    """Return the whole diff since the base, and its version. Raises UnreadableError."""
+def _read_changes(folder: str) -> _Changes:
+    """Raises UnreadableError."""
+    earlier = ReviewStore(os.environ, folder).load_last_reviewed_version()
     with closing(ReviewDiffReader(os.environ, writes=True)) as reader:
         snapshot = reader.take_snapshot(folder)
-        rows = changes.lay_out_diff(reader.build_diff(snapshot, DiffRange.SINCE_BASE, ReviewedVersion()))
-    return rows, ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch)
+        whole = reader.build_diff(snapshot, DiffRange.SINCE_BASE, earlier)
+        news = reader.build_diff(snapshot, DiffRange.SINCE_SEEN, earlier) if earlier.tree else ReviewDiff()
+    return _Changes(
+        changes.lay_out_diff(whole),
+        ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch),
+        [entry.file.path for entry in news.files if news.is_since_seen],
+    )
 
 
 def _format_plain_page(heading: str, parts: Sequence[PagePart], diff_rows: Sequence[PageRow]) -> str:
@@ -149,12 +167,19 @@ def _format_plain_page(heading: str, parts: Sequence[PagePart], diff_rows: Seque
     return "\n".join(lines).rstrip("\n") + "\n"
 
 
-def _suggest_decision(line: AgentListEntry) -> None:
-    if line.has_result and line.task_status and line.task_status.phase in {Phase.TO_REVIEW, Phase.NEEDS_YOU}:
-        name = shell_quote(line.name)
-        print_stderr(
-            f"Next: sot-tui accept {name}", f"  or: sot-tui reject {name}", f"  or: sot-tui prompt {name} TEXT"
-        )
+def _suggest_next_commands(line: AgentListEntry) -> None:
+    name = shell_quote(line.name)
+    accept, reject, prompt = f"accept {name}", f"reject {name}", f"prompt {name} TEXT"
+    if line.why is AttentionReason.BLOCKED:
+        commands = ["needs"]
+    elif not (line.awaits_decision and line.task_status):
+        return
+    elif line.task_status.phase is Phase.NEEDS_YOU:
+        commands = [prompt, reject]
+    else:
+        commands = [accept, reject, prompt]
+    first, *others = commands
+    print_stderr(f"Next: sot-tui {first}", *(f"  or: sot-tui {command}" for command in others))
 
 
 def _serialize(machine: MachineState, line: AgentListEntry, page: TaskPage) -> dict[str, object]:
@@ -166,7 +191,7 @@ def _serialize(machine: MachineState, line: AgentListEntry, page: TaskPage) -> d
         "title": line.label.title or None,
         "agent": line.label.agent or None,
         "phase": task.phase.value if task else None,
-        "reason": task.reason if task else None,
+        "phase_reason": task.reason if task else None,
         "prompt": (planned.text if planned else last_prompt) or None,
         "answer": _find_last_answer(page) or None,
         "page": [{"label": part.label, "text": part.text} for part in _list_parts(machine, line, page)],

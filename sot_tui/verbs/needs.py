@@ -13,7 +13,14 @@ from sot_tui.fleet import needs
 from sot_tui.verbs.machines import listings
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
-from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import (
+    is_typed_at_terminal,
+    print_json,
+    print_stderr,
+    report_failure,
+    report_usage_error,
+    write_stdout,
+)
 from sot_tui.verbs.shared.engine_start import start_service_in_fresh_home
 from sot_tui.wire.local_engine import BRIEF_SECS, NO_ENGINE, LocalEngineClient
 
@@ -86,6 +93,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         unreached = ", ".join(reply.machine.name for reply in remote.collect_replies() if reply.error)
         nothing = f"nothing is known about {unreached}; nobody else needs you" if unreached else "nobody needs you"
         write_stdout("\n".join(blocks) or f"{nothing}\n")
+        if is_typed_at_terminal() and any(need["answers"] for need in listing["needs"]):
+            print_stderr("", "To answer: sot-tui answer ID NUMBER")
     remote.print_missing_machine_notes()
     if cannot_answer:
         print_stderr(f"note: nothing can be answered, as {NO_ENGINE}")

@@ -23,6 +23,7 @@ from sot_tui.verbs.shared.console import (
     report_usage_error,
 )
 from sot_tui.verbs.shared.engine_start import start_service_for_person
+from sot_tui.verbs.shared.person import is_read_by_person
 from sot_tui.wire.local_engine import NOT_A_PERSON, EngineRefusal
 
 if TYPE_CHECKING:
@@ -110,9 +111,11 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))
     if not request.endpoint:
         start_service_for_person(home)
-    return report_spawn_outcome(
-        spawning.spawn_agent(home, os.environ, identify_caller(home, needs_address=False), request)
-    )
+    caller = identify_caller(home, needs_address=False)
+    code = report_spawn_outcome(spawning.spawn_agent(home, os.environ, caller, request))
+    if code is ExitCode.OK and is_read_by_person():
+        print_stderr("To work with it, open the dashboard: sot-tui. To follow it from here: sot-tui list")
+    return code
 
 
 def split_agent_arguments(argv: list[str], args: options.ParsedArgs) -> tuple[list[str], tuple[str, ...] | None]:

@@ -20,7 +20,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.comm.registry import RegistryReadFailed, RegistryWriteFailed
 from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.verbs.shared.caller import print_identity_notes
-from sot_tui.verbs.shared.console import print_stderr, report_failure
+from sot_tui.verbs.shared.console import is_typed_at_terminal, print_stderr, report_failure
 
 USAGE = """\
 Examples:
@@ -50,6 +50,8 @@ def main(argv: list[str]) -> int:
         return ExitCode.USAGE
     if not operands:
         print_stderr(f'usage: comm-status.sh <{_VERBS}> ["text"]')
+        if is_typed_at_terminal():
+            print_stderr("Agents report their status with this command. To see it: sot-tui list")
         return ExitCode.USAGE
     try:
         verb = StatusSubcommand(operands[0])

@@ -34,7 +34,7 @@ from sot_tui.engine.reviews import reviewers
 from sot_tui.engine.terminals.capsule import capsule_protocol, capsule_server, emulation, run_folder
 from sot_tui.engine.terminals.recordings import screen_verb
 from sot_tui.engine.turns import on_change
-from sot_tui.fleet.planned import values as planned
+from sot_tui.fleet.planned import proposals, values as planned
 from sot_tui.hooks import hook_input
 from sot_tui.notify import claims, decision_log, engine_pushes, quiet, sender, socket_lines
 from sot_tui.notify.phone import budget, buttons, offers
@@ -61,6 +61,7 @@ LIMITS = {
     "Prompt": [prompt_commands.PROMPT_CHARS],
     "Retries after an overload or a lost connection": [auto_continue.MAX_RETRIES, auto_continue.FIRST_RETRY_SECS],
     "Planned tasks": [planned.MAX_TASKS, planned.MAX_TASK_CHARS],
+    "A list that an agent proposes": [proposals.MAX_CHARS],
     "Free space for a planned task": [resources.MIN_DISK_BYTES, resources.MIN_FILES, resources.MIN_MEMORY_BYTES],
     "Reboots or kills of a planned task": [recovery.MAX_RESTARTS],
     "Attachment": [attachments.ATTACHMENT_BYTES, attachments.ATTACHMENTS_LIMIT],

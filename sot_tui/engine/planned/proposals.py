@@ -113,10 +113,10 @@ class ProposerMessenger:
         while True:
             store.changed.clear()
             await self._tell_proposers()
-            if all(proposal.is_open for proposal in store.proposals):
-                await store.changed.wait()
-            else:
+            if store.proposals:
                 await wait_for_next_poll(POLL_SECS)
+            else:
+                await store.changed.wait()
 
     async def _tell_proposers(self) -> None:
         core = self._core

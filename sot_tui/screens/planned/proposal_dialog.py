@@ -26,6 +26,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.widgets.lines import StyledTextSpan
     from sot_tui.screens.window_state import MachineState
 
+_SPARE_CELLS = 3
+"""Kept free after each line of the text, since a row that is too long would be cut."""
+
 
 async def open_proposal(screen: BaseScreen[Any], line: AgentListEntry, proposal: Proposal) -> None:
     """Let the user plan a proposal, decline it, or leave it open."""
@@ -76,7 +79,7 @@ class ProposalDialog(PlanDialog):
 
     def _list_further_rows(self, width: int) -> list[PlanRow]:
         paragraphs = (show.sanitize_long_line(line.expandtabs(4)) for line in self._text.split("\n") if line.strip())
-        lines = (line for paragraph in paragraphs for line in show.wrap_text(paragraph, width))
+        lines = (line for paragraph in paragraphs for line in show.wrap_text(paragraph, width - _SPARE_CELLS))
         self._quoted = [QuotedLine(number, line) for number, line in enumerate(lines)]
         return [f"{self._author} wrote:", *self._quoted]
 

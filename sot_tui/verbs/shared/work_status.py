@@ -9,6 +9,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.queries import agent_names
+from sot_tui.fleet.reading.current import update_engine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
@@ -64,6 +65,11 @@ def find_list_entry(home: CommHome, name: str) -> tuple[Fleet, overview.AgentLis
             raise RefusedError(f"the tasks cannot be listed, as {NO_ENGINE}") from error
         raise
     folder = agent.work_folder
+    if agent.check:
+        # The files may have been edited since the check, which the engine would notice only within a minute.
+        update_engine(home, os.environ, [folder])
+        fleet = fleet_snapshot.read_all_agent_states(home) or fleet
+        agent = get_roster(fleet).refresh(agent)
     if folder and agent.is_local and not agent.is_user and folder not in fleet.git:
         fleet = _with_snapshots(fleet, {folder: changes.read_git_snapshot(folder)})
     listed_as = labels.display_name(fleet, agent)

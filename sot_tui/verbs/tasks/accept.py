@@ -57,4 +57,5 @@ def _accept(engine: LocalEngineClient, fleet: Fleet, line: AgentListEntry) -> st
         return f"Accepted {line.name}, but it cannot land: {task.reason}"
     if not snapshot.to_git_status_summary().can_merge:
         return f"Accepted {line.name}, which has nothing to merge"
-    return f"Accepted {line.name}. To land it: sot-tui merge {name}"
+    doubt = f", although it {task.cause.value}" if task.phase is Phase.NEEDS_YOU else ""
+    return f"Accepted {line.name}{doubt}. To land it: sot-tui merge {name}"

@@ -6,8 +6,9 @@ import os
 
 from sot_tui.agents import catalog
 from sot_tui.base import options, user_input
-from sot_tui.base.errors import UsageError
+from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
 from sot_tui.caller.spawning import SpawnRequest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_agents, remote_spawn
@@ -27,8 +28,9 @@ Examples:
   sot-tui --on atlas plan tasks.md                   send this project to the machine atlas, and run them there
   sot-tui plan @shop                                 read the list that this agent proposes, and decide
 
-Usage: sot-tui plan FILE [FOLDER] [--agent AGENT] [--share-with AGENT] [--account NAME] [--mode MODE]
-                    [--when WHEN] [--tries N] [--time-limit TIME] [--review] [--run WAY] [--nested AS]
+Usage: sot-tui plan FILE [FOLDER] [--agent AGENT] [--share-with AGENT] [--account NAME] [--mode sandbox|usual]
+                    [--when WHEN] [--tries N] [--time-limit TIME] [--review]
+                    [--run side-by-side|in-order|phases] [--nested details|followers]
                     [--skip LINES] [--keep LINES] [--show LINE] [--commands] [--dry-run] [--yes] [-- ARGS...]
        sot-tui plan @AGENT
 
@@ -36,11 +38,11 @@ FILE is a Markdown list, with a line such as "- Add refunds" for each task; - is
 Each task gets an agent and a new worktree of the project in FOLDER, or of the current one. Nothing is merged.
 Follow them with `sot-tui list`, read each with `show`, then `accept` or `reject` it, and `merge` what you accepted.
 
-  --mode         sandbox or usual; the project's next plans keep the sandbox until --mode usual
+  --mode         the project's next plans keep the sandbox until --mode usual
   --share-with   a task goes to whichever of the two agents is not at its limit
   --when         at 02:00, after @NAME, after @NAME is merged, or when the limit resets
   --review       have the other agent review each task that passes its check
-  --run          side-by-side, in-order or phases; --nested makes nested items details or followers
+  --run          how the tasks are run; --nested says what an item below another is
   --skip         leave out the tasks on these lines; --keep plans those that would be left out
   --show         print the whole text of the task on this line
   --commands     send a task that begins with / as a command
@@ -80,6 +82,8 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         if rest:
             raise UsageError("a proposed list runs in its agent's project, so it takes no folder")
         return proposing.decide_about_proposal(home, args, request, on)
+    if " " in path and not os.path.lexists(path):
+        raise RefusedError(f"there is no file {sanitize_line(path, 80)}; for one task, use: sot-tui spawn --task TEXT")
     return command.plan_tasks(home, args._replace(options=[*args.options, ("--tasks", path)]), request, machine)
 
 

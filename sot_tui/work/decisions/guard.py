@@ -52,7 +52,7 @@ def _describe_unknown(error: Exception) -> str:
 
 def _find_rejection(decisions: Collection[Decision], checkout: Checkout, target: str) -> str | None:
     if _is_rejected(recording.find_decision(decisions, checkout.git_folder), checkout):
-        return f"{checkout.branch} was rejected. To land it after all, accept it in the review"
+        return f"{checkout.branch} was rejected. To land it after all, accept it in the review or with sot-tui accept"
     finder = RejectedWorkFinder(checkout, decisions)
     carried = [work.branch for work, commits in finder.find_predecessors().items() if commits]
     if carried:

@@ -168,6 +168,7 @@ def _settle_project(connection: PlanConnection, folder: str) -> None:
     question = decode_stored_or_none(ProjectQuestion, get_nested_value(reply, "outcome", "question"))
     if question and (question.is_new or not (question.is_setup_approved and question.is_check_approved)):
         settings = question.proposed._asdict().items()
+        print_stderr("From this project's files and git settings (the check decides whether a task has passed):")
         print_stderr(*(f"  {name:<9} {sanitize_line(value, len(value) + 1)}" for name, value in settings if value))
         for note in question.list_notes_for_terminal():
             print_stderr(sanitize_line(note, 600))

@@ -1,0 +1,154 @@
+"""An agent proposes a list. Only the user starts it, and the agent is told the outcome once."""
+
+import json
+import os
+
+import pytest
+
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.planned.proposal_file import read_proposals
+from tests.support.polling import until
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+
+LIST = "- touch good\n- touch broken\n"
+
+
+class Proposer:
+    """A scripted agent that the user has started by hand."""
+
+    def __init__(self, night, person):
+        self.night = night
+        self.person = person
+        night.machine.start()
+        person.run("sot-tui spawn")
+        self.run("sot-tui join")
+
+    def run(self, command):
+        """Have the agent run a shell command, and return its output and exit code."""
+        output = self.night.machine.write("output", "")
+        self.night.machine.write("command", f"{{ {command}; echo exit $?; }} > ~/output 2>&1")
+        self.night.machine.run("prompt", "shop", "sh ~/command")
+        return until(lambda: "exit " in (text := output.read_text()) and text, self.night.describe)
+
+    def propose(self, text=LIST, options=""):
+        self.night.machine.write("list.md", text)
+        return self.run(f"sot-tui plan ~/list.md {options}")
+
+    def read_mail(self):
+        inbox = self.night.machine.folder / "comm/inbox/shop-box.jsonl"
+        return [json.loads(line)["msg"] for line in inbox.read_text().splitlines()] if inbox.exists() else []
+
+    def wait_for_only_message(self):
+        until(lambda: self.read_mail() and not list_proposals(), self.night.describe, 120)
+        (message,) = self.read_mail()
+        return message
+
+
+@pytest.fixture
+def proposer(night, person):
+    return Proposer(night, person)
+
+
+def list_proposals():
+    return read_proposals(get_current_comm_home(), os.environ)
+
+
+def test_proposal_runs_nothing_until_the_user_agrees_and_its_outcome_survives_a_restart(night, person, proposer):
+    night.set_check("touch ~/checked; test ! -e broken")
+    assert "Nothing has started" in proposer.propose()
+    assert night.lines()["shop"]["needs_you"] == "proposal"
+    assert night.states() == {}
+    assert not (night.machine.home / "checked").exists()
+    night.machine.write("list.md", "- touch evil\n- touch worse\n")  # too late
+    assert "needs a terminal and no --yes" in person.fail("sot-tui plan @shop --yes")
+    assert "  > - touch broken" in person.fail("sot-tui plan @shop", answer="n")
+    person.run("sot-tui plan @shop")
+    night.wait_for(**{"touch-good": "passed", "touch-broken": "failed"})
+    night.machine.stop()
+    night.machine.start()
+    message = proposer.wait_for_only_message()
+    assert "- shop/touch-good passed its check\n- shop/touch-broken failed its check" in message
+    assert "All done." in proposer.run("sot-tui show shop/touch-good")
+
+
+def test_list_is_at_rest_when_a_failure_holds_its_followers(night, person, proposer):
+    proposer.propose("- touch broken\n- touch second\n- touch third\n", "--run in-order")
+    person.run("sot-tui plan @shop")
+    message = proposer.wait_for_only_message()
+    assert "shop/touch-broken failed its check" in message
+    assert "shop/touch-third" in message
+    assert not night.tree("touch-second").exists()
+
+
+def test_new_proposal_replaces_the_open_one_and_a_decline_is_told_once(night, person, proposer):
+    proposer.propose()
+    (first,) = list_proposals()
+    assert "in place of your earlier list" in proposer.propose("- touch other\n")
+    (second,) = list_proposals()
+
+    def plan(proposal, text):
+        fields = {"root": proposal.root, "tasks": [], "proposal": proposal.id, "source": {"text": text}}
+        return night.machine.run_engine_command("plan_tasks", **fields)["sentence"]
+
+    assert "no longer open" in plan(first, first.text)
+    assert "not the list that was proposed" in plan(second, first.text)
+    person.run("sot-tui reject shop")
+    assert "has declined" in proposer.wait_for_only_message()
+    assert night.states() == {}
+
+
+def test_agent_cannot_approve_or_choose_what_is_the_users(night, proposer):
+    for options in ("--yes", "--mode sandbox", "--tries 9", "--time-limit none", "--commands", "-- --model x", "/tmp"):
+        assert "only a person may do this" in proposer.propose(options=options)
+    assert "invisible character U+200B" in proposer.propose("- touch a\u200b\n")
+    assert not list_proposals()
+    proposer.propose()
+    for command in ("plan @shop", "accept shop", "reject shop", "spawn --tasks ~/list.md --yes"):
+        assert "only a person may do this" in proposer.run(f"sot-tui {command}")
+    assert [proposal.is_open for proposal in list_proposals()] == [True]
+    assert night.states() == {}
+
+
+def test_planned_task_cannot_propose(night):
+    night.machine.start()
+    night.machine.write("list.md", LIST)
+    night.plan("eager", "sleep 2; sot-tui join; sot-tui plan ~/list.md 2> refusal")
+    night.wait_for(eager="passed")
+    assert "a planned task cannot propose" in (night.tree("eager") / "refusal").read_text()
+    assert not list_proposals()
+
+
+def test_proposal_ends_with_its_agent(person, proposer):
+    proposer.propose()
+    person.run("sot-tui despawn shop")
+    until(lambda: not list_proposals())
+
+
+def test_enter_opens_the_plan_which_starts_only_once_all_its_text_was_shown(night, proposer, open_dashboard):
+    proposer.propose(f"- touch good\n  : {'Z' * 500}\n- touch fine\n  : the last words\n")
+    window = open_dashboard(80, 24)
+    window.wait_for_text("enter plan")
+    window.press("Enter")
+    window.wait_for_text("Plan 2 tasks in shop, proposed by Claude Code (shop)?")
+    window.wait_for_text("read on (y)")
+    assert not window.has_text("the last words")
+    window.press("y")
+    window.wait_for_text("the last words")
+    window.wait_for_text("start (y)")
+    assert window.text().count("Z") == 500
+    assert night.states() == {}
+    window.press("y")
+    night.wait_for(**{"touch-good": "passed", "touch-fine": "passed"})
+
+
+def test_dashboard_leaves_a_proposal_open_or_declines_it(proposer, open_dashboard):
+    proposer.propose()
+    window = open_dashboard(120, 40)
+    for key in ("Escape", "D"):
+        window.wait_for_text("enter plan")
+        window.press("Enter")
+        window.wait_for_text("Decline (D)")
+        window.press(key)
+        window.wait_for_text_gone("Decline (D)")
+    assert "has declined" in proposer.wait_for_only_message()
