@@ -22,7 +22,13 @@ from sot_tui.screens.merges.obstacle_text import describe_way_on
 from sot_tui.screens.results.page import PagePart, TaskPage, lay_out_page
 from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.verbs.shared import agent_lookup, work_status
-from sot_tui.verbs.shared.console import print_json, print_stderr, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import (
+    is_typed_at_terminal,
+    print_json,
+    print_stderr,
+    report_usage_error,
+    write_stdout,
+)
 from sot_tui.verbs.worktree.asking import find_engine_for_user
 from sot_tui.work.reviews.objects import ReviewDiffReader
 from sot_tui.work.reviews.store import ReviewStore
@@ -105,7 +111,8 @@ def _print_answer(machine: MachineState, line: AgentListEntry, page: TaskPage) -
 
 def _list_parts(machine: MachineState, line: AgentListEntry, page: TaskPage) -> list[PagePart]:
     way_on = describe_way_on(line)
-    parts = (*page.list_parts(machine, line), *page.list_closing_parts(machine, line))
+    folder = PagePart("Folder", "" if line.agent.planned_task else line.folder, "second")
+    parts = (*page.list_parts(machine, line), *page.list_closing_parts(machine, line), folder)
     return [
         part._replace(text=part.text.replace(way_on, f"In the dashboard: {way_on}"))
         for part in parts
@@ -140,7 +147,8 @@ def _print_task(machine: MachineState, line: AgentListEntry, page: TaskPage, eng
         write_stdout(_format_plain_page(heading, parts, diff_rows))
     if engine and seen:
         engine.run_command("mark_changes_seen", folder=line.folder, version=encode_value(seen))
-        _suggest_next_commands(line)
+        if is_typed_at_terminal():
+            _suggest_next_commands(line)
 
 
 def _read_changes(folder: str) -> _Changes:

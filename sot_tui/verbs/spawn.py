@@ -27,6 +27,7 @@ from sot_tui.verbs.shared.person import is_read_by_person
 from sot_tui.wire.local_engine import NOT_A_PERSON, EngineRefusal
 
 if TYPE_CHECKING:
+    from sot_tui.comm.home import CommHome
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\
@@ -109,6 +110,10 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
             raise
     if machine:
         return report_spawn_outcome(remote_spawn.spawn_on_machine(home, machine, request))
+    return _spawn_here(home, request)
+
+
+def _spawn_here(home: CommHome, request: spawning.SpawnRequest) -> ExitCode:
     if not request.endpoint:
         start_service_for_person(home)
     caller = identify_caller(home, needs_address=False)

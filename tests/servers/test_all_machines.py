@@ -32,3 +32,17 @@ def test_away_sets_every_machine_unless_one_is_named(pair):
 def test_finished_and_merge_say_what_they_leave_out(pair):
     assert "the work on atlas is not shown" in pair.run("finished")
     assert "this ran in the home folder of atlas" in pair.merge("--passed", code=1)
+
+
+def test_task_on_the_server_is_shown_and_accepted_from_the_laptop(pair):
+    pair.send_project()
+    pair.write_list("one", "two")
+    pair.run("--on", "atlas", "plan", "TODO.md")
+    pair.there.wait_for(**{"touch-one": "passed", "touch-two": "passed"})
+    assert "sot-tui --on atlas show shop/touch-one" in pair.run("accept", "touch-one@atlas", code=1)
+    assert "=== one (new" in pair.run("show", "touch-one@atlas")
+    assert "sot-tui --on atlas merge shop/touch-one" in pair.run("--on", "atlas", "accept", "touch-one")
+    pair.run("reject", "touch-two@atlas")
+    pair.merge("shop/touch-one")
+    assert "one" in pair.list_files()
+    assert "two" not in pair.list_files()

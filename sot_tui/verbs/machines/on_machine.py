@@ -17,6 +17,7 @@ from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_for_stderr
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import write_stdout
 from sot_tui.wire.machines import ssh, stored
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
 RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn", "plan", "away", "merge"})
 """The subcommands whose `main` takes the machine as its second argument."""
+_NAME_NEXT_COMMAND = frozenset({"accept", "reject"})
+"""The subcommands whose short output is only our own advice, in which each command must get `--on`."""
 _CHUNK = 1 << 16
 
 
@@ -58,7 +61,7 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder
     pipe = subprocess.PIPE
     with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:
         try:
-            stderr = _relay_sanitized_output(process)
+            stderr = _relay_sanitized_output(process, machine.name if args[0] in _NAME_NEXT_COMMAND else "")
         except BaseException:
             process.kill()
             raise
@@ -69,8 +72,11 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder
     return process.returncode
 
 
-def _relay_sanitized_output(process: Popen[bytes]) -> bytes:
-    """Copy a process's output to this process's output, sanitized for a terminal. Return the end of its stderr."""
+def _relay_sanitized_output(process: Popen[bytes], machine: str) -> bytes:
+    """Copy a process's output to this process's output, sanitized for a terminal. Return the end of its stderr.
+
+    With a `machine`, the commands that the output names are changed to run there.
+    """
     decoders = {
         pipe: codecs.getincrementaldecoder("utf-8")("replace") for pipe in (process.stdout, process.stderr) if pipe
     }
@@ -81,7 +87,7 @@ def _relay_sanitized_output(process: Popen[bytes]) -> bytes:
             break  # the shared connection of an old ssh keeps stderr open
         for pipe in readable:
             chunk = os.read(pipe.fileno(), _CHUNK)
-            text = decoders[pipe].decode(chunk, not chunk)
+            text = name_machine(decoders[pipe].decode(chunk, not chunk), machine)
             if not chunk:
                 del decoders[pipe]
             elif pipe is process.stdout:

@@ -57,6 +57,8 @@ def find_list_entry(home: CommHome, name: str) -> tuple[Fleet, overview.AgentLis
     fleet = fleet_snapshot.read_all_agent_states(home) if os.path.lexists(home.path) else None
     if fleet is None:
         raise RefusedError("no agent is known here; `sot-tui list` says why")
+    if fleet.are_terminals_unknown:
+        raise RefusedError("the background service cannot be reached; if this runs in a sandbox, ask to run it outside")
     marks = fleet_snapshot.read_user_given_agent_names(home)
     try:
         agent = agent_names.resolve_agent_or_task(fleet, marks, name)

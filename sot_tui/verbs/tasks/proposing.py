@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 _AGENTS_OPTIONS = frozenset({"--agent", "--run"})
 """What an agent may suggest. Neither gives a task more rights, and the user sees both."""
+_IN_SANDBOX = "If this command runs in a sandbox, ask to run it outside"
 
 
 def build_refusal(why_not_user: str) -> RefusedError:
@@ -53,7 +54,10 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
         raise RefusedError("a planned task cannot propose tasks; name the further work in your answer instead")
     cannot_send = identity.explain_why_cannot_send(caller)
     if cannot_send:
-        raise RefusedError(f"only a person may plan ({why_not_user}), and a proposal needs an address: {cannot_send}")
+        raise RefusedError(
+            f"nothing was proposed, since the outcome needs an address to go to: {cannot_send}. {_IN_SANDBOX}. "
+            "If you are the user, plan from a shell that sot-tui did not start"
+        )
     text = read_prompt_file(args.positionals[0]).replace("\r\n", "\n")
     check_proposed_text(text)
     proposal = Proposal(
@@ -70,6 +74,7 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
     update_engine(home, os.environ)
     print_result(
         f"Proposed to your user{', in place of your earlier list' if has_replaced else ''}. Nothing has started. "
+        "They find it on your line in sot-tui. "
         "End your turn: you get one message, when they decline or when the tasks have come to rest."
     )
     if not endpoints.find_running_engine(home, os.environ):
