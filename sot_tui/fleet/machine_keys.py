@@ -23,5 +23,7 @@ def name_machine(text: str, machine: str) -> str:
     if not machine:
         return text
     # With a function as the replacement, `re.sub` reads no escapes in the machine's name.
-    text = re.sub(r"\bsot-tui(?= (?:service|despawn|doctor|setup)\b)", lambda _: f"sot-tui --on {machine}", text)
+    text = re.sub(
+        r"\bsot-tui(?= (?:service|despawn|doctor|setup|show|reject|merge)\b)", lambda _: f"sot-tui --on {machine}", text
+    )
     return re.sub(r"\b[Tt]his machine\b", lambda _: machine, text)

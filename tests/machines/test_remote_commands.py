@@ -59,7 +59,7 @@ def test_remote_output_has_no_escape_sequence_and_a_lost_connection_is_named(run
 
 
 def test_interrupting_a_remote_command_stops_ssh(run, atlas, monkeypatch):
-    def interrupt(process):
+    def interrupt(process, _machine):
         started.append(process)
         raise RefusedError("interrupted")
 

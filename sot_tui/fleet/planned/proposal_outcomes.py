@@ -33,9 +33,7 @@ def describe_outcome(fleet: Fleet, proposal: Proposal, now: float) -> str | None
     if not all(_is_at_rest(fleet, agents[task.id], now) for task in proposal.tasks if task.id in agents):
         return None
     outcomes = (f"- {_describe_task(fleet, task, agents.get(task.id), now)}" for task in proposal.tasks)
-    advice = (
-        "A passed check does not mean finished, so read each with: sot-tui show NAME. Your user accepts and merges."
-    )
+    advice = "A passed check does not mean finished, so read each: sot-tui show NAME. Your user accepts and merges."
     return "\n".join((f"{_TAG} The tasks that you proposed have come to rest.", *outcomes, advice))
 
 

@@ -22,6 +22,7 @@ from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.fleet.lifecycle.records import MissingFolder, StartedTask
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
 from sot_tui.fleet.planned.conditions import StartCondition
+from sot_tui.fleet.planned.proposals import Proposal
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.status.reviews import AgentReview
@@ -228,6 +229,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     reviewed_stops=st.none() | st.tuples(TEXT),
     shell_landings=st.tuples(TEXT),
     hidden_rows=st.tuples(TEXT),
+    proposals=mapping(st.builds(Proposal, *[TEXT] * 4, TIME, TEXT, TEXT, TEXT, st.just(()), st.booleans())),
     offers=mapping(st.builds(Offer, *[TEXT] * 5, TIME, st.tuples(st.builds(OfferedTask, TEXT, TEXT, TEXT)))),
     missing_folders=mapping(st.builds(MissingFolder, st.booleans(), st.booleans(), st.none())),
     keeps_decisions=st.booleans(),

@@ -82,6 +82,8 @@ def test_list_is_rebuilt_when_any_field_of_the_fleet_changes(worked_out):
         changed = value + type(value)(1) if isinstance(value, str | float | int) else None if value else []
         if field == "missing_folders":  # every entry looks its folder up there, so it must stay a mapping
             changed = {"/elsewhere": None}
+        if field == "proposals":  # likewise
+            changed = {"nobody": None}
         if field == "offers":  # likewise
             changed = {"/elsewhere": Offer("/elsewhere", "laptop", "main", "a", "b", 0.0, ())}
         desk.client.fleet = desk.fleet._replace(**{field: changed})

@@ -77,7 +77,7 @@ def test_every_verb_is_classified_as_allowed_or_denied_for_subagents() -> None:
     """A verb that is named nowhere here would be open to subagents by forgetting."""
     of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *cli.EXTERNAL_MODULES}
     of_a_person |= {"notify", "notifyd", "session-metadata", "needs", "away", "find", "finished", "changes"}
-    of_a_person |= {"setup", "prompt", "prompt-channel", "machine", "review"}
+    of_a_person |= {"setup", "prompt", "prompt-channel", "machine", "review", "accept", "reject"}
     named = {verb for verb in cli.VERBS if verb.startswith(subagent.SESSION_VERBS)}
     assert set(cli.VERBS) - of_a_person <= named | of_a_person
     assert not named & of_a_person

@@ -33,7 +33,7 @@ WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "cont
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}
 WRITING |= {"stalled mail"}
 WRITING |= {"agent formats"}
-WRITING |= {"turn numbers", "task records", "tasks' mail", "priority"}
+WRITING |= {"turn numbers", "task records", "tasks' mail", "priority", "proposals"}
 
 
 @pytest.mark.slow
