@@ -22,8 +22,7 @@ def name_machine(text: str, machine: str) -> str:
     """Reword an engine's sentence for a reader on another machine, to whom "this machine" means their own."""
     if not machine:
         return text
+    program = r"\bsot-tui(?= (?:service|despawn|doctor|setup|show|reject|merge)\b)"
     # With a function as the replacement, `re.sub` reads no escapes in the machine's name.
-    text = re.sub(
-        r"\bsot-tui(?= (?:service|despawn|doctor|setup|show|reject|merge)\b)", lambda _: f"sot-tui --on {machine}", text
-    )
+    text = re.sub(program, lambda _: f"sot-tui --on {machine}", text)
     return re.sub(r"\b[Tt]his machine\b", lambda _: machine, text)
