@@ -125,6 +125,16 @@ def test_proposal_ends_with_its_agent(person, proposer):
     until(lambda: not list_proposals())
 
 
+def test_proposal_from_another_terminal_ends_when_its_session_leaves(night, person):
+    night.machine.start()
+    night.machine.write("list.md", LIST)
+    person.run("sot-tui join", CLAUDECODE="1")
+    person.run(f"sot-tui plan {night.machine.home}/list.md", CLAUDECODE="1")
+    assert "proposes a list" in person.run("sot-tui needs")
+    person.run("sot-tui leave", CLAUDECODE="1")
+    until(lambda: not list_proposals())
+
+
 def test_enter_opens_the_plan_which_starts_only_once_all_its_text_was_shown(night, proposer, open_dashboard):
     proposer.propose(f"- touch good\n  : {'Z' * 500}\n- touch fine\n  : the last words\n")
     window = open_dashboard(80, 24)

@@ -17,7 +17,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import proposal_file
 from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values import Fleet, RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -128,10 +128,10 @@ class ProposerMessenger:
         await core.get(CheckService).wait_for_stored_results()
         for proposal in self._store.proposals:
             agent = get_roster(core.fleet).at_address(proposal.address)
-            if proposal.is_from(agent.address, agent.workspace_id):
+            if _has_lost_its_agent(core.fleet, proposal):
+                await self._store.replace(proposal.id, None)
+            elif proposal.is_from(agent.address, agent.workspace_id):
                 await self._tell_if_due(proposal)
-            elif proposal.row and proposal.row not in (*core.fleet.rows, *core.fleet.hidden_rows):
-                await self._store.replace(proposal.id, None)  # the user has removed its agent
 
     async def _tell_if_due(self, proposal: Proposal) -> None:
         from sot_tui.fleet.planned.proposal_outcomes import describe_outcome  # noqa: PLC0415  (not needed to draw the first list)
@@ -149,6 +149,13 @@ class ProposerMessenger:
             if not outcome.succeeded:
                 raise RefusedError(outcome.message)  # the supervisor shows that, and tries again later
             await self._store.replace(proposal.id, None)
+
+
+def _has_lost_its_agent(fleet: Fleet, proposal: Proposal) -> bool:
+    """An agent in our terminals may be without its address for a while, as when it is run again."""
+    if proposal.row:
+        return proposal.row not in fleet.rows and proposal.row not in fleet.hidden_rows
+    return proposal.address not in fleet.registry_entries
 
 
 add_service("proposals", lambda core, healthy: ProposerMessenger(core).run(healthy))

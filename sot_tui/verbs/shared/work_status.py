@@ -7,9 +7,10 @@ import time
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm import registry
 from sot_tui.fleet import labels, overview
 from sot_tui.fleet.queries import agent_names
-from sot_tui.fleet.reading.current import update_engine
+from sot_tui.fleet.reading.current import read_fleet, update_engine
 from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
@@ -54,9 +55,8 @@ def with_git_statuses(fleet: Fleet) -> Fleet:
 
 def find_list_entry(home: CommHome, name: str) -> tuple[Fleet, overview.AgentListEntry]:
     """Return the named agent's or task's line of the dashboard, with the fleet that it is from. Raises SotError."""
-    fleet = fleet_snapshot.read_all_agent_states(home) if os.path.lexists(home.path) else None
-    if fleet is None:
-        raise RefusedError("no agent is known here; `sot-tui list` says why")
+    fleet = _read_fleet(home)
+    fleet_snapshot.print_faults(fleet)
     if fleet.are_terminals_unknown:
         raise RefusedError("the background service cannot be reached; if this runs in a sandbox, ask to run it outside")
     marks = fleet_snapshot.read_user_given_agent_names(home)
@@ -70,12 +70,21 @@ def find_list_entry(home: CommHome, name: str) -> tuple[Fleet, overview.AgentLis
     if agent.check:
         # The files may have been edited since the check, which the engine would notice only within a minute.
         update_engine(home, os.environ, [folder])
-        fleet = fleet_snapshot.read_all_agent_states(home) or fleet
+        fleet = _read_fleet(home)
         agent = get_roster(fleet).refresh(agent)
     if folder and agent.is_local and not agent.is_user and folder not in fleet.git:
         fleet = _with_snapshots(fleet, {folder: changes.read_git_snapshot(folder)})
     listed_as = labels.display_name(fleet, agent)
     return fleet, overview.build_agent_list_entry(fleet, agent, listed_as, marks, home.clock.now(), "")
+
+
+def _read_fleet(home: CommHome) -> Fleet:
+    if not os.path.lexists(home.path):
+        raise RefusedError("no agent has been started yet")
+    snapshot = registry.read_registry(home)
+    if isinstance(snapshot, registry.RegistryReadFailed):
+        raise RefusedError("the address book cannot be read; `sot-tui doctor` says why")
+    return read_fleet(home, os.environ, snapshot)
 
 
 def _with_snapshots(fleet: Fleet, snapshots: dict[str, changes.GitSnapshot]) -> Fleet:

@@ -49,9 +49,11 @@ class DecisionCommand(NamedTuple):
         engine = LocalEngineClient(home, os.environ)
         act = self._take_back if args.has_option("--undo") else self.decide
         code = ExitCode.OK
-        for name in args.positionals:
+        # All are looked up first, so that a mistyped name decides nothing.
+        tasks = [work_status.find_list_entry(home, name) for name in args.positionals]
+        for fleet, line in tasks:
             try:
-                print_result(sanitize_line(act(engine, *work_status.find_list_entry(home, name))))
+                print_result(sanitize_line(act(engine, fleet, line)))
             except RefusedError as refused:
                 code = report_failure(f"sot-tui {self.verb}: {sanitize_line(refused.message)}")
         return code

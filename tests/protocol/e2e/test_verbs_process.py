@@ -16,6 +16,7 @@ from sot_tui.comm import registry_lock
 from sot_tui.comm.home import CommHome
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
+AS_SCRIPT = {"SOT_TUI_SCRIPT": "1"}
 HOSTILE = "[/] \x1b]0;title\x07 \x9b31m \u202edesrever\u202c \ufe0f 项目 \x7f"
 ENDLESS = next(path for path in ("/dev/zero", "/dev/full") if Path(path).exists())
 """A device that gives zeros for ever."""
@@ -68,10 +69,11 @@ def test_list_on_a_terminal_keeps_a_summary_that_imitates_an_entry_on_one_line(j
     book["agents"]["beta-box"].update(summary=summary, state="working")
     joined.comm.joinpath("registry.json").write_text(json.dumps(book), encoding="utf-8")
     assert f"[working] {summary}".encode() in joined.run("list")[1]
-    code, seen = joined.run_on_terminal("list")
-    assert code == 0
-    assert [line for line in seen.decode().splitlines() if line.startswith("  @operator")] == []
-    assert f"[working] {summary}".replace("\n", "␊") in seen.decode()
+    for variables, shown in (({}, "done␊  @operator"), (AS_SCRIPT, f"[working] {summary}".replace("\n", "␊"))):
+        code, seen = joined.run_on_terminal("list", **variables)
+        assert code == 0
+        assert [line for line in seen.decode().splitlines() if line.startswith("  @operator")] == []
+        assert shown in seen.decode()
 
 
 def test_list_passes_no_escape_from_the_registry_to_a_terminal_or_a_pipe(
@@ -85,10 +87,11 @@ def test_list_passes_no_escape_from_the_registry_to_a_terminal_or_a_pipe(
     code, out, _ = joined.run("list")
     assert code == 0
     assert f"[working] {HOSTILE}".replace("\x1b", "␛").replace("\x9b", "\ufffd").encode() in out
-    code, seen = joined.run_on_terminal("list")
-    assert code == 0
-    assert b"\x1b" not in seen
-    assert "\u202e" not in seen.decode()
+    for variables in ({"NO_COLOR": "1"}, AS_SCRIPT):
+        code, seen = joined.run_on_terminal("list", **variables)
+        assert code == 0
+        assert b"\x1b" not in seen
+        assert "\u202e" not in seen.decode()
 
 
 def test_hostile_argument_in_an_error_cannot_control_a_terminal(box: CliSandbox) -> None:

@@ -47,10 +47,10 @@ class CliSandbox:
             assert b"Traceback" not in (stream or b""), stream
         return code, out, err
 
-    def run_on_terminal(self, *args: str) -> tuple[int, bytes]:
+    def run_on_terminal(self, *args: str, **variables: str) -> tuple[int, bytes]:
         """Run a command with stdout and stderr on a pseudo-terminal, and return its exit code and output."""
         ours, theirs = pty.openpty()
-        process = self.start(*args, stdout=theirs, stderr=theirs)
+        process = self.start(*args, stdout=theirs, stderr=theirs, env=self.env | variables)
         os.close(theirs)
         output = b""
         while select.select([ours], [], [], 60)[0]:

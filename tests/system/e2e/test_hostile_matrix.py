@@ -36,6 +36,7 @@ WORDS: dict[str, list[str]] = {
     "probe": ["one"],
     "worktree-new": ["one"],
     "find": ["word"],
+    **{verb: ["@beta-box"] for verb in ("show", "accept", "reject")},
 }
 """What a verb is given that needs words."""
 VERBS = [verb for verb in cli.VERBS if verb not in {"notifyd", "web"}]

@@ -27,9 +27,10 @@ def test_fixed_refusal_is_followed_by_a_remedy(shell, joined, command, remedy):
         assert shell.run("join")[0] == 0
     code, _, alone = shell.run(*command.split())
     merged = shell.run(*command.split(), stderr=subprocess.STDOUT)[1]
-    for output in (merged, shell.run_on_terminal(*command.split())[1]):
+    typed = alone.replace(b"comm-status.sh", b"sot-tui status")
+    for output, expected in ((merged, alone), (shell.run_on_terminal(*command.split())[1], typed)):
         sentence, advice = output.splitlines()
-        assert (code, alone) == (1, sentence + b"\n")
+        assert (code, expected) == (1, sentence + b"\n")
         assert remedy in advice
 
 
