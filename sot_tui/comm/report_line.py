@@ -71,6 +71,15 @@ def put_headline_first(message: str) -> str:
     return "\n\n".join(filter(None, parts))
 
 
+def remove_keyword(message: str) -> str:
+    """Return a message for readers who do not know the keyword, with the report's text in its place."""
+    match = _find_line(message)
+    if match is None:
+        return message
+    text = _strip_end_of_bold(_read_text(match))
+    return f"{message[: match.start()]}{text}{message[match.end() :]}".strip("\n")
+
+
 def _strip_end_of_bold(text: str) -> str:
     """Remove what `**SITREP:** text` leaves before the text. The protocol's registry keeps that."""
     return re.sub(r"^[*_]+ ", "", text)

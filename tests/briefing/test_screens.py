@@ -1,5 +1,6 @@
 """Where the user reads a task's report, and what the dashboard's plan proposes."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -37,6 +38,13 @@ async def test_line_shows_the_headline_or_else_the_page_says_that_there_is_none(
         await opened.until(lambda: "I have looked at the cart." in opened.screen_text())
         assert ("cents are kept" in opened.screen_text()) is has_reported
         assert ("It gave no report" in opened.screen_text()) is not has_reported
+
+
+@pytest.mark.parametrize("keyword", ["SITREP:", "**SITREP:**", "SITREP-QUESTION:"])
+async def test_page_shows_a_report_without_its_keyword(keyword):
+    async with open_scene(make_scene(f"+ {keyword} cents are kept")) as opened:
+        await opened.until(lambda: re.search("Claude Code  .*cents are kept", opened.screen_text()))
+        assert re.search("Claude Code  +cents are kept", opened.screen_text())
 
 
 @pytest.mark.parametrize(

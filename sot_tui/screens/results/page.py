@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import CONTEXT_START
+from sot_tui.comm.report_line import remove_keyword
 from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import describe_check_in_full, needs_a_look
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
@@ -175,14 +176,14 @@ def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list
         else:
             own_words = exchange.prompt.partition(CONTEXT_START)[0]
             parts.append(PagePart("At first" if number else "You asked", own_words, "second"))
-        parts.append(PagePart(line.label.kind or "Answer", exchange.answer, is_markdown=True))
+        parts.append(PagePart(line.label.kind or "Answer", remove_keyword(exchange.answer), is_markdown=True))
     return parts
 
 
 def _get_answer_after_mail(line: AgentListEntry, exchanges: Sequence[Exchange]) -> str:
     """Return what the agent said after a message, unless it changed no file. Its first answer then stands alone."""
     is_kept = line.check is not None and line.check.is_kept
-    return exchanges[-1].after_mail if exchanges and not is_kept else ""
+    return remove_keyword(exchanges[-1].after_mail) if exchanges and not is_kept else ""
 
 
 def _describe_obstacle(fleet: Fleet, line: AgentListEntry, now: float) -> PagePart:
