@@ -23,8 +23,29 @@ HEADLINES = {
     "dashboard at rest, running": "idle",
     "Ctrl+S in the form": "claude",
 }
-"""The figures that head the page, by the start of their names, and the part that measures each."""
-_PAGE_INTRO = """# Benchmarks
+"""The figures under "What sot-tui costs", by the start of their names, and the part that measures each."""
+_SUMMARY = {
+    "start to the first frame": "The dashboard appears after you start it",
+    "key to its echo painted, 60 more agents at work": "A key that you type to an agent shows, while 60 others work",
+    "a question to the list, 60 agents at work": "An agent's question appears in the list, while 60 others work",
+    "selection to the last answer of a 100 MB transcript": "A conversation of 100 MB shows its last answer",
+    "f to a diff of 10,000 lines, 50,000 files": "A diff of 10,000 lines opens, in a project of 50,000 files",
+    "a to the next task's page, 20 tasks": "The next task opens after you accept one",
+    "landing 20 branches": "Twenty branches land, with a check that takes 30 s",
+    "dashboard at rest, running 60 terminals": "The dashboard's share of one core, with 60 idle agents",
+}
+"""The figures that open the page, by their full names, and what each means to a user."""
+_SUMMARY_INTRO = """# Benchmarks
+
+These are the figures that you feel in daily use. Each is a median, with the middle half of its rounds in brackets.
+
+| what you notice | measured | its row in the tables below |
+| --- | ---: | --- |
+"""
+_IN_SUMMARY = "[at the top](#benchmarks)"
+"""Stands in the long tables for a value that the summary has."""
+_METHOD = """
+## Method
 
 `make bench` measures everything on this page and rewrites it. Ours and the peer are measured in the same run, so a busy
 moment affects both.
@@ -48,6 +69,7 @@ machine it ran.
 """
 _PROFILES: dict[str, str] = tomllib.loads(Path(__file__).with_name("profiles.toml").read_text(encoding="utf-8"))
 _PART = re.compile(r"^\| \*\*(\w+)\*\* .*\n(?:\| (?!\*\*).*\n)*", re.MULTILINE)
+_SUMMARY_ROW = re.compile(r"^\| [^|]+ \| (?P<value>[^|]+) \| (?P<name>[^|]+) \|$", re.MULTILINE)
 _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 
 
@@ -96,7 +118,7 @@ def update_results_page(
     old_page: str, parts: Sequence[str], name: str, run_details: Sequence[str], rows: Sequence[Sequence[str]]
 ) -> str:
     """Return the results page with one part's rows replaced. Parts that are not in `parts` are dropped."""
-    old_top, _, old_rest = old_page.partition(_SECOND_TABLE_INTRO)
+    old_top, _, old_rest = _restore_summary_values(old_page).partition(_SECOND_TABLE_INTRO)
     new_lines = [_format_markdown_row((*cells, _find_profile_note(cells[0]))) for cells in rows]
     top = [
         line
@@ -110,7 +132,25 @@ def update_results_page(
     head = _format_markdown_row([*TITLES, "what bounds it"]) + _format_markdown_row(
         ["---", "---:", "---:", "---:", "---", "---", "---"]
     )
-    return "".join([_PAGE_INTRO, head, *top, _SECOND_TABLE_INTRO, head, *(by_part.get(part, "") for part in parts)])
+    rest = [by_part.get(part, "") for part in parts]
+    return _prepend_summary("".join([_METHOD, head, *top, _SECOND_TABLE_INTRO, head, *rest]))
+
+
+def _prepend_summary(tables: str) -> str:
+    """Return the whole page. The summary's values are moved out of the long tables, so that each stands once."""
+    summary = []
+    for name, meaning in _SUMMARY.items():
+        if row := re.search(rf"^\| {re.escape(name)} \| ([^|]+) \|", tables, re.MULTILINE):
+            summary.append(f"| {meaning} | {row[1]} | {name} |\n")
+            tables = tables[: row.start(1)] + _IN_SUMMARY + tables[row.end(1) :]
+    return "".join([_SUMMARY_INTRO, *summary, tables])
+
+
+def _restore_summary_values(page: str) -> str:
+    """Return the page with the summary's values back in their rows of the long tables."""
+    for row in _SUMMARY_ROW.finditer(page):
+        page = page.replace(f"| {row['name']} | {_IN_SUMMARY} |", f"| {row['name']} | {row['value']} |")
+    return page
 
 
 def _find_profile_note(figure: str) -> str:

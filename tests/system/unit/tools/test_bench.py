@@ -79,7 +79,7 @@ def test_rows_of_a_removed_part_are_dropped() -> None:
     assert "gone" not in table.update_results_page(text, ("new",), "new", WHEN, [])
 
 
-def test_headline_figures_come_first_and_only_once() -> None:
+def test_headline_figures_precede_the_parts_and_stand_once() -> None:
     parts = ("claude", "idle")
     text = ""
     for part, names in (
@@ -93,3 +93,27 @@ def test_headline_figures_come_first_and_only_once() -> None:
         "dashboard at rest, running 60",
         "sotd at rest",
     ]
+
+
+def test_summary_opens_the_page_and_keeps_its_values_when_another_part_is_measured() -> None:
+    parts = ("landing", "start")
+    text = ""
+    for part, name, value in (
+        ("start", "start to the first frame", "111 ms"),
+        ("landing", "landing 20 branches", "22.2 s (22.1–22.3)"),
+        ("start", "start to the first frame", "333 ms"),
+    ):
+        text = table.update_results_page(text, parts, part, WHEN, [(name, value, "a peer", "", "", "")])
+    summary, _, details = text.partition("## Method")
+    assert summary.strip().splitlines()[-2:] == [
+        "| The dashboard appears after you start it | 333 ms | start to the first frame |",
+        "| Twenty branches land, with a check that takes 30 s | 22.2 s (22.1–22.3) | landing 20 branches |",
+    ]
+    assert "| landing 20 branches | [at the top](#benchmarks) | a peer |" in details
+    assert "333 ms" not in details
+    assert "111 ms" not in text
+
+
+def test_committed_page_has_every_figure_of_the_summary() -> None:
+    summary = bench._RESULTS_PAGE.read_text(encoding="utf-8").partition("## Method")[0]
+    assert [name for name in table._SUMMARY if f"| {name} |" not in summary] == []
