@@ -13,7 +13,7 @@ import pytest
 from rich.segment import Segment
 from textual.strip import Strip
 
-from tools.pictures_svg import Frame, draw_svg
+from tools.pictures.svg import Frame, draw_svg
 
 ROOT = Path(__file__).resolve().parents[3]
 PICTURES = ROOT / "docs" / "pictures"
@@ -42,6 +42,11 @@ def test_picture_fetches_nothing_and_names_no_machine(name: str) -> None:
     text = (PICTURES / f"{name}.svg").read_text(encoding="utf-8")
     assert set(re.findall(r"\w+://[^\s\"')]+", text)) == {"http://www.w3.org/2000/svg"}
     assert not re.search(r"<script|@import|@font-face|url\((?!#)|href=|/tmp/|sot-pictures", text)
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_no_simulated_task_lacks_its_report(name: str) -> None:
+    assert "no report" not in (PICTURES / f"{name}.svg").read_text(encoding="utf-8")
 
 
 def test_every_picture_is_shown_on_a_page_with_alt_text() -> None:

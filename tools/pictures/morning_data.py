@@ -1,10 +1,11 @@
-"""The morning of the recording: the demo's night, as an engine would report it to a dashboard."""
+"""The morning after the demo's night, as an engine would report it to a dashboard."""
 
 from __future__ import annotations
 
 import difflib
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents.transcripts.summaries.endings import is_question
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decisions import Decision
 from sot_tui.base.git.landing import LandingForecast
@@ -27,12 +28,12 @@ from sot_tui.work.reviews.values import FileDiff, ReviewDiff, ReviewedVersion
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 from tools.demo_night import CHECK, FILES, PROJECT, TASKS
+from tools.pictures.day_data import HOST, SampleData, SampleMessage
 
 if TYPE_CHECKING:
     from tools.demo_night import NightTask
 
 TASK_BY_NAME = dict(zip(("prices", "vat", "coupons", "receipt", "delivery"), TASKS, strict=True))
-ASKING_TASK = "prices"
 FAILING_TASK = "vat"
 FAILURE = "FAIL: test_half_a_cent_is_rounded_up"
 
@@ -65,7 +66,8 @@ class DemoMorning(Night):
             git[folder] = git[folder]._replace(totals=totals, largest_files=files, can_merge=bool(files))
         self.show(self.fleet._replace(git=git, keeps_decisions=True))
         self._change_check(FAILING_TASK, summary=FAILURE)
-        self._change_check(ASKING_TASK, turn_end=TurnEnd(0, TASK_BY_NAME[ASKING_TASK].first_turn.answer, True))
+        for name, task in TASK_BY_NAME.items():
+            self._add_report(name, task.first_turn.report)
         self.answers |= {
             ReadDiff: self._read_diff,
             LoadReview: SavedCodeReview(),
@@ -73,7 +75,11 @@ class DemoMorning(Night):
             PreviewMerges: self._preview_merges,
         }
 
-    def _change_check(self, name: str, **fields: object) -> None:
+    def _add_report(self, name: str, report: str) -> None:
+        self.conversations[name][-1] = report
+        self._change_check(name, turn_end=TurnEnd(answer_end=report, has_question=is_question(report)))
+
+    def _change_check(self, name: str, **fields: Any) -> None:
         key = f"row:{PROJECT}-wt-{name}"
         self.show(self.fleet._replace(checks={**self.fleet.checks, key: self.fleet.checks[key]._replace(**fields)}))
 
@@ -91,6 +97,14 @@ class DemoMorning(Night):
 
     async def _preview_merges(self, command: PreviewMerges) -> MergePreviews:
         return MergePreviews(tuple(map(_preview_merge, command.agents)))
+
+
+def deliver_night_message(sample_data: SampleData) -> None:
+    """Store what the task about coupons has told the one about receipts, which has read it."""
+    sender = f"{PROJECT}-wt-coupons-{HOST}"
+    recipient = f"{PROJECT}-wt-receipt-{HOST}"
+    sample_data.deliver_message(SampleMessage(sender, recipient, TASK_BY_NAME["coupons"].message, age=30_000))
+    sample_data.mark_as_read(recipient)
 
 
 def _preview_merge(key: str) -> MergePreview:

@@ -1,0 +1,106 @@
+"""Takes the dashboard to each picture of the working day."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, cast
+
+from textual.widgets import TextArea
+
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
+from sot_tui.screens.dialogs.recover import LockRecoveryDialog
+from sot_tui.screens.widgets.status_message import MESSAGE_SECS
+from tools.pictures.driver import DashboardDriver, open_dashboard
+
+if TYPE_CHECKING:
+    from tools.pictures.svg import Frame
+
+REPLY = "Please add a test for that cent."
+DRAFT = "Also say in the cart when a coupon has expired"
+
+
+async def show_agent_list(driver: DashboardDriver) -> None:
+    """Show the agent list, with the first asking agent selected and its terminal beside it."""
+    await driver.wait_until(lambda: "1 2 3 answer" in driver.text, "the question")
+
+
+async def show_typing(driver: DashboardDriver) -> None:
+    """Type to a working agent, beside the rail in which another one asks."""
+    await driver.select_agent(make_terminal_agent_id("shop"))
+    await driver.wait_for_text("is_valid")
+    await driver.pilot.press("enter")
+    await _type_draft(driver)
+
+
+async def show_side_by_side(driver: DashboardDriver) -> None:
+    """Show the two agents that write to each other, and type to one of them."""
+    for name in ("billing", "shop"):
+        await driver.select_agent(make_terminal_agent_id(name))
+        await driver.pilot.press("plus")
+    await driver.wait_for_text("2 marked:")
+    driver.sample_data.clock.advance(MESSAGE_SECS)
+    await driver.wait_until(lambda: not driver.shows("2 marked:"), "the message to go")
+    await driver.select_agent(make_terminal_agent_id("shop"))
+    await driver.pilot.press("w")
+    await driver.wait_for_text("is_valid", "by_rate")
+    await driver.pilot.press("enter")
+    await _type_draft(driver)
+
+
+async def _type_draft(driver: DashboardDriver) -> None:
+    await driver.wait_for_text("F12")
+    await driver.pilot.press(*DRAFT)
+    await driver.wait_for_text(DRAFT)
+
+
+async def show_exchange(driver: DashboardDriver) -> None:
+    """Show what two agents have written to each other, below the user's unread conversation in the list."""
+    await driver.select_agent(make_terminal_agent_id("billing"))
+    await driver.pilot.press("m")
+    await driver.wait_until(lambda: driver.shows("main or next?") and driver.shows("conversations"), "the mail")
+    await driver.pilot.press("j")
+    await driver.wait_until(lambda: driver.shows("sum(shares)") and driver.shows("from You to"), "the exchange")
+
+
+async def show_lock_recovery(driver: DashboardDriver) -> None:
+    """Show the dialog for a registry lock whose holder has died, with the evidence and what will happen."""
+    await show_agent_list(driver)
+    driver.sample_data.create_stale_lock(12)
+    await driver.wait_until(lambda: driver.engine.fleet.lock.is_stuck, "the banner")
+    await driver.pilot.press("ctrl+r")
+    await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, LockRecoveryDialog), "the dialog")
+
+
+async def record_day() -> list[Frame]:
+    """Watch the list, clear a finished turn, type to agents, reply to a message and meet a dead lock."""
+    async with open_dashboard() as driver:
+        await show_agent_list(driver)
+        frames = [driver.capture("One list shows who needs you, beside the selected agent's live terminal.", 4)]
+
+        await driver.click_text("Broken links")
+        await driver.wait_for_text("as seen", "none broken")
+        await driver.wait_until(lambda: not driver.shows("1 finished"), "the new count")
+        await driver.wait_for_text("To you:")
+        frames.append(driver.capture("A click on a finished agent marks its turn as seen.", 3))
+
+    async with open_dashboard() as driver:
+        await show_typing(driver)
+        frames.append(driver.capture("Press Enter to type to an agent. You still see who needs you.", 4))
+
+    async with open_dashboard() as driver:
+        await show_side_by_side(driver)
+        frames.append(driver.capture("Press w to work side by side.", 3))
+
+    async with open_dashboard() as driver:
+        pilot = driver.pilot
+        await show_exchange(driver)
+        await pilot.press("r")
+        await driver.wait_until(lambda: isinstance(pilot.app.focused, TextArea), "the reply")
+        cast("TextArea", pilot.app.focused).cursor_blink = False
+        await pilot.press(*REPLY)
+        await driver.wait_for_text(REPLY, "  1 message")
+        frames.append(driver.capture("Agents write to each other and to you. Press m to read, and r to reply.", 4))
+
+    async with open_dashboard() as driver:
+        await show_lock_recovery(driver)
+        frames.append(driver.capture("If a process dies holding the registry lock, Ctrl+R offers to clear it.", 3))
+    return frames

@@ -1,0 +1,148 @@
+"""Simulated terminals that look like Claude Code's. They redraw when they are resized, and echo what is typed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from tests.support.screens.fake_viewer import FakeViewer
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from sot_tui.engine.client import KeyPress
+
+_BOLD = "1"
+_GREY = "38;2;153;153;153"
+_GREEN = "38;2;78;186;101"
+_ORANGE = "38;2;215;119;87"
+_DIFF_STYLES = {"+": "48;2;24;66;36", "-": "48;2;92;34;44", " ": "39"}
+_DIFF_CELLS = 56
+_START_SIZE = (58, 25)
+"""That of a tile beside another. A terminal that is only looked at is never resized."""
+_CLEAR_SCREEN = "\x1b[H\x1b[2J"
+
+
+def _paint(text: str, style: str) -> str:
+    return f"\x1b[{style}m{text}\x1b[m"
+
+
+def _format_prompt(text: str) -> list[str]:
+    return [f"{_paint('❯', _GREY)} {text}", ""]
+
+
+def _format_answer(text: str) -> list[str]:
+    return [f"● {text}", ""]
+
+
+def _format_tool_call(tool: str, argument: str, result: str, diff: Sequence[tuple[int, str]] = ()) -> list[str]:
+    """`diff` has each line's number, and its text after a sign."""
+    lines = [f"{_paint('●', _GREEN)} {_paint(tool, _BOLD)}({argument})", _paint(f"  └ {result}", _GREY)]
+    for number, text in diff:
+        lines.append("  " + _paint(f"{number:3} {text}".ljust(_DIFF_CELLS - 2), _DIFF_STYLES[text[0]]))
+    return [*lines, ""]
+
+
+def _format_spinner(word: str, progress: str) -> list[str]:
+    return [f"{_paint(f'✻ {word}…', _ORANGE)} {_paint(f'({progress})', _GREY)}", ""]
+
+
+_DOCS_OUTPUT = (
+    *_format_prompt("Find and fix the broken links."),
+    *_format_tool_call("Bash", "make linkcheck", "412 links, 2 broken"),
+    *_format_tool_call(
+        "Update",
+        "index.md",
+        "Added 2 lines, removed 2 lines",
+        (
+            (8, "- See [the guide](guide.html)."),
+            (9, "- Read [what is new](news.html)."),
+            (8, "+ See [the guide](guide/index.html)."),
+            (9, "+ Read [what is new](changelog.html)."),
+        ),
+    ),
+    *_format_tool_call("Bash", "make linkcheck", "412 links, none broken"),
+    *_format_answer("Every link works again."),
+)
+_SHOP_OUTPUT = (
+    *_format_prompt("Let coupons expire after 30 days, and test it."),
+    *_format_tool_call("Read", "coupons.py", "Read 84 lines"),
+    *_format_answer("A coupon knows when it was issued, so I can use that."),
+    *_format_tool_call(
+        "Update",
+        "coupons.py",
+        "Added 2 lines",
+        (
+            (23, " "),
+            (24, "      def is_valid(self, today: date) -> bool:"),
+            (25, "+         if (today - self.issued).days > 30:"),
+            (26, "+             return False"),
+            (27, "          return not self.is_used"),
+        ),
+    ),
+    *_format_tool_call("Bash", "make test", "Running…"),
+    *_format_spinner("Testing", "4m 0s · ↓ 3.1k tokens"),
+)
+_BILLING_OUTPUT = (
+    *_format_prompt("Split each invoice by tax rate."),
+    *_format_tool_call("Bash", "sot-tui poll", "Fixed. The last line takes the rest: …"),
+    *_format_answer("The discounts now add up, so I can group the lines."),
+    *_format_tool_call(
+        "Update",
+        "invoice.py",
+        "Added 5 lines, removed 1 line",
+        (
+            (40, "  def split(order: Order) -> list[Invoice]:"),
+            (41, "-     return [Invoice(order.lines)]"),
+            (41, "+     by_rate = defaultdict(list)"),
+            (42, "+     for line in order.lines:"),
+            (43, "+         by_rate[line.tax_rate].append(line)"),
+            (44, "+     groups = by_rate.values()"),
+            (45, "+     return [Invoice(g) for g in groups]"),
+        ),
+    ),
+    *_format_spinner("Editing", "4m 0s · ↓ 5.4k tokens"),
+)
+
+
+class SimulatedTerminal(FakeViewer):
+    """Shows the end of an agent's output, with its input box at the bottom."""
+
+    def __init__(self, output: Sequence[str], *, is_working: bool) -> None:
+        super().__init__(b"", _START_SIZE)
+        self._output = output
+        self._footer = "  esc to interrupt" if is_working else "  ? for shortcuts"
+        self._draft = ""
+        self._draw()
+
+    async def send_keys(self, pressed: Iterable[KeyPress]) -> str:
+        self._draft += "".join(" " if key.name == "space" else key.name for key in pressed)
+        self._draw()
+        return ""
+
+    async def resize(self, columns: int, lines: int, who: str = "") -> str:
+        self.size = (columns, lines)
+        error = await super().resize(columns, lines, who)
+        self._draw()
+        return error
+
+    def _draw(self) -> None:
+        columns, height = self.size
+        rule = _paint("─" * columns, _GREY)
+        prompt = f"❯ {self._draft}"
+        box = [rule, prompt, rule, _paint(self._footer, _GREY)]
+        room = height - len(box)
+        output = self._output[-room:]
+        padding = [""] * (room - len(output))
+        screen = "\r\n".join([*output, *padding, *box])
+        move_cursor = f"\x1b[{room + 2};{len(prompt) + 1}H"
+        self.terminal.feed(f"{_CLEAR_SCREEN}{screen}{move_cursor}".encode(), 0.0)
+        self.change()
+
+
+def create_terminals() -> dict[str, SimulatedTerminal]:
+    """Return the terminals that the pictures look into, by their agents' names."""
+    return {
+        "docs": SimulatedTerminal(_DOCS_OUTPUT, is_working=False),
+        "shop": SimulatedTerminal(_SHOP_OUTPUT, is_working=True),
+        "billing": SimulatedTerminal(_BILLING_OUTPUT, is_working=True),
+    }
