@@ -1,4 +1,12 @@
-"""Recognises agents' messages about usage limits, expired logins and passing errors, and parses reset times."""
+"""Recognises agents' messages about usage limits, expired logins and passing errors, and parses reset times.
+
+For example:
+
+    You've hit your 5-hour limit · resets 7pm (UTC)    a usage limit, until the next 19:00 UTC
+    You've hit your limit. Shall I wait?               none of them, because it asks a question
+    Invalid API key · Please run /login                an expired login
+    API Error: 529 Overloaded                          a passing error
+"""
 
 from __future__ import annotations
 

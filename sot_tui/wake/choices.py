@@ -3,6 +3,21 @@
 It is only called for agents that are known to be waiting for an answer. So any numbered menu counts as a dialog, even
 without the usual border. The dialog's whole text is returned, with a flag if the agent cut it short. Lines of a shell
 command shown in the dialog are never mistaken for its border. No I/O.
+
+For example, Claude Code shows this in a small terminal:
+
+    ╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌
+     This command requires approval
+
+     Do you want to proceed?
+     ❯ 1. Yes
+       2. No
+
+     ↑ 9 more lines
+     Esc to cancel · Tab to amend
+
+The labels are "Yes" and "No", each is selected by its number, and the first has focus. "↑ 9 more lines" sets
+`is_truncated`: the command itself is not on the screen.
 """
 
 from __future__ import annotations

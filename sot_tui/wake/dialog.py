@@ -4,6 +4,17 @@ There is a dialog if no input box is visible and a frame reaches the bottom of t
 (Claude Code), below the transcript (Codex), in a box (Gemini CLI, Copilot CLI) or next to a bar (opencode). Its kind is
 determined from the frame alone, never from the transcript above. Menus and pickers that the user opened do not count. A
 single look at the screen is unreliable, so callers look twice and compare (`DialogDebouncer`).
+
+For example, a screen of Codex that ends like this has a `PERMISSION` dialog with the line "approve: make test":
+
+      Would you like to run the following command?
+
+      $ make test
+
+    › 1. Yes, proceed (y)
+      2. No, and tell Codex what to do differently (esc)
+
+      Press enter to confirm or esc to cancel
 """
 
 from __future__ import annotations

@@ -3,6 +3,14 @@
 Its pointer may also be an input box's mark, so something else must show that it is a menu: key hints below it, or
 numbered options that end the screen and do not have the cursor. The mark `›` has it answered with arrows and Enter,
 since nothing tells what a digit would do.
+
+For example, with the cursor below it:
+
+    Update                Update
+    > 1) Now       ->     › 1. Now
+      2) Later              2. Later
+
+With the cursor after "Later", the same lines could be a list that the user is typing, and are no menu.
 """
 
 from __future__ import annotations

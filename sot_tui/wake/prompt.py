@@ -7,6 +7,16 @@ is a draft, wherever the cursor is. If in doubt, the box is reported as not free
 
 The box can look empty for seconds while the agent streams a reply, so `policy` makes further checks before anything is
 typed. No I/O.
+
+Claude Code's hint and a user's draft can differ only in style. In both of these, the cursor is on the first letter:
+
+    ────────────────────────────
+    ❯ Try "fix lint errors"         dim: FREE
+    ────────────────────────────
+
+    ────────────────────────────
+    ❯ a half typed thought          not dim: REFUSED, "draft in its input box"
+    ────────────────────────────
 """
 
 from __future__ import annotations

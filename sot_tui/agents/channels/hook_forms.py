@@ -1,6 +1,14 @@
 """Converts the request that an agent passes to a hook into a form that the user can answer. No I/O.
 
 For each possible answer, the form holds the output that the hook must print to give that answer.
+
+For example, Codex's request
+
+    {"hook_event_name": "PermissionRequest", "tool_name": "Bash", "tool_input": {"command": "make test"}}
+
+becomes the form "approve Bash: make test", with the options Yes and No. For Yes, the hook prints
+
+    {"hookSpecificOutput": {"hookEventName": "PermissionRequest", "decision": {"behavior": "allow"}}}
 """
 
 from __future__ import annotations

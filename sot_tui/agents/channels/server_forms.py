@@ -2,6 +2,12 @@
 
 Options are in the same order as in Codex's own dialog, so a digit picks the same option in the form and in Codex. The
 only options that a form adds are refusals, and they come last.
+
+For example, `item/commandExecution/requestApproval` with the parameters
+
+    {"command": "/bin/bash -lc 'make test'", "availableDecisions": ["accept", "cancel"]}
+
+becomes the form "approve: make test". Its options send the decisions `accept`, `cancel` and, added by us, `decline`.
 """
 
 from __future__ import annotations

@@ -5,6 +5,13 @@ that the file names are private to the agent, and are never read or used.
 
 The file says `idle` after every turn, successful or not, so the outcome comes from the transcript. Usage figures come
 from sot-tui's status line command, which stores the data that Claude Code passes to it.
+
+For example, `sessions/4242.json` with these fields, among others:
+
+    {"sessionId": "14e4482f-…", "cwd": "/srv/shop", "status": "waiting", "waitingFor": "permission prompt"}
+
+is a `BLOCKED` session in `/srv/shop`, for as long as process 4242 runs. If `make test` is the only open call in its
+transcript, the report reads "approve: make test".
 """
 
 from __future__ import annotations

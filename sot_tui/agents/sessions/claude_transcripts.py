@@ -4,6 +4,16 @@ A transcript is usually `projects/<working folder>/<id>.jsonl`. But a conversati
 keeps its old file, and entering or leaving a worktree moves the file. So if the usual file is missing, all projects are
 searched. A new session has no file until its first prompt, so a search that found nothing is repeated only after the
 session's status or folder has changed.
+
+A session in `/srv/shop` writes `projects/-srv-shop/<id>.jsonl`. Four records, without their other fields:
+
+    {"type": "user", "message": {"content": "Run the tests"}}
+    {"type": "assistant", "message": {"content": [
+        {"type": "tool_use", "id": "t1", "name": "Bash", "input": {"command": "make test"}}]}}
+    {"type": "user", "message": {"content": [{"type": "tool_result", "tool_use_id": "t1"}]}}
+    {"type": "assistant", "message": {"content": [{"type": "text", "text": "All pass."}], "stop_reason": "end_turn"}}
+
+They start a turn, open the call `make test`, close it, and end the turn as `DONE` with the answer "All pass."
 """
 
 from __future__ import annotations

@@ -1,6 +1,16 @@
 """Parses Claude Code transcripts (`projects/<folder>/<id>.jsonl`), which have one record per message block.
 
 A sub-agent's transcript also tells that its permission request has been answered, since no hook runs on a refusal.
+
+A tool's result has the type `user`, like a prompt. Some records, without their other fields, and their events:
+
+    {"type": "user", "message": {"content": "Write notes"}}
+        -> USER "Write notes"
+    {"type": "user", "message": {"content": [{"type": "tool_result"}]},
+     "toolUseResult": {"filePath": "/srv/shop/notes.md", "structuredPatch": []}}
+        -> CHANGED "/srv/shop/notes.md"
+    {"type": "assistant", "message": {"content": [{"type": "text", "text": "Done."}], "stop_reason": "end_turn"}}
+        -> ASSISTANT "Done.", ENDED
 """
 
 from __future__ import annotations

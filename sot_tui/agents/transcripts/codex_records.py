@@ -2,6 +2,16 @@
 
 Codex logs each message twice: as the model sees it and as the screen shows it. The model's copy is read, because its
 format is more stable.
+
+The end of a turn, without the records' other fields, and its events:
+
+    {"type": "event_msg", "payload": {"type": "item_completed", "item": {"type": "AgentMessage"}}}
+        -> nothing: this is the screen's copy
+    {"type": "response_item",
+     "payload": {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": "Done."}]}}
+        -> ASSISTANT "Done."
+    {"type": "event_msg", "payload": {"type": "task_complete"}}
+        -> ENDED
 """
 
 from __future__ import annotations

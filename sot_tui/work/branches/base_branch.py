@@ -1,4 +1,4 @@
-"""Finds a linked worktree's base: the branch that its work is compared with and merged into.
+r"""Finds a linked worktree's base: the branch that its work is compared with and merged into.
 
 The search begins with the branch that the worktree was created from. sot-tui records that branch for its own worktrees,
 and reads git's reflogs for all others. Renames are followed. If the branch has been deleted, or belongs to another
@@ -6,6 +6,16 @@ worktree and has been merged, its own base is used instead. Nothing is written.
 
 A worktree's "origin" is our record of where it started. A "follower" is a worktree whose origin names another task's
 branch, which is then "below" it.
+
+For example, `wt/ui` was created from `wt/api`, and each has a worktree:
+
+    A            main
+     \
+      B          wt/api
+       \
+        C        wt/ui
+
+The base of `wt/ui` is `wt/api`. Once B is merged into `main`, even as a squash, the base is `main`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decides which of a branch's commits are currently merged into its target branch (docs/internals/merging.md).
+r"""Decides which of a branch's commits are currently merged into its target branch (docs/internals/merging.md).
 
 Merging, clean-up, the history and pull requests all use `compare_commit_with_target_branch`. Our own merges are known
 by their records, which count only while the target holds their results, so a reset or a revert is noticed. A squash or
@@ -9,6 +9,15 @@ In this module, `tip` is the branch's last commit, and the `heads` are the commi
 copies. The target "holds" a commit if it has that commit's work, in any form. A "copy" is a commit of the target that a
 squash or a rebase made from the branch's work. A "landing" is one of our own merges, and its "result" is the commit
 that it left on the target. A branch that was started on another branch's work is a "follower" of that "parent".
+
+For example, another tool squashed B and C into S, and the branch then went on:
+
+    A---S            main
+     \
+      B---C---D      wt/api
+
+By ancestry, `main` lacks B, C and D. But S makes the same changes as B and C together, so `squashed` is C and
+`unmerged` is only D. If S is reverted, all three are unmerged again.
 """
 
 from __future__ import annotations

@@ -1,6 +1,16 @@
 """Reads git patches in a form that can be compared between commits: line numbers are dropped, and all else is kept.
 
 `git patch-id` cannot do this. It ignores white space, and cannot tell that one patch includes or reverses another.
+
+For example, these hunks of one file have the same `PatchChange`:
+
+    @@ -1,3 +1,3 @@      @@ -41,3 +41,3 @@
+     [shop]               [shop]
+    -tax = 7             -tax = 7
+    +tax = 9             +tax = 9
+     open = true          open = true
+
+The same replacement between other lines is a different edit.
 """
 
 from __future__ import annotations

@@ -1,8 +1,17 @@
-"""Records what has landed, and tells a stacked branch's own commits from those that it only started from.
+r"""Records what has landed, and tells a stacked branch's own commits from those that it only started from.
 
 A branch can start from a *snapshot*: a commit of another worktree's uncommitted files that is on no branch of their
 owner. The owner commits them later, perhaps edited, so git cannot tell that the two commits are the same work. Nor can
 it after a squash or a rebase. These refs say so.
+
+For example, `wt/ui` started from S, a snapshot of the files that `wt/api` later committed as C:
+
+    A---B---C        wt/api
+         \
+          S---D      wt/ui
+
+`refs/sot-tui/stacked/wt/api/S` says whose work S is. When `wt/api` lands as the commit M, `refs/sot-tui/landed/S`
+points at M. From then on, D is all that `wt/ui` has left to merge.
 """
 
 from __future__ import annotations

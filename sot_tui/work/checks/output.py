@@ -1,4 +1,12 @@
-"""Reads what common test runners print. No I/O, and all text is untrusted."""
+"""Reads what common test runners print. No I/O, and all text is untrusted.
+
+For example, pytest's lines
+
+    FAILED tests/test_cart.py::test_total - assert 7 == 9
+    1 failed, 5 passed, 2 skipped in 0.31s
+
+give the failed test `tests/test_cart.py::test_total` and two skipped tests. The first line is the one to show.
+"""
 
 from __future__ import annotations
 

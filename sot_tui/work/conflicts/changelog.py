@@ -3,6 +3,20 @@
 Git splits two entries that share a line, and files an entry under a version that was released meanwhile without even
 reporting a conflict. Here, what a branch adds goes byte for byte into the same section of the target's text. The
 result is read again and compared with both sides. Every other shape is a conflict.
+
+For example, the target released 1.1 while the branch added an entry:
+
+    base             target           branch           result
+
+    ## Unreleased    ## Unreleased    ## Unreleased    ## Unreleased
+
+    - Add a cart     ## 1.1           - Add a cart     - Add search
+                                      - Add search
+                     - Add a cart                      ## 1.1
+
+                                                       - Add a cart
+
+Git would put "Add search" under 1.1.
 """
 
 from __future__ import annotations

@@ -1,4 +1,16 @@
-"""Summarises Gemini CLI's chat log, in which a message is written again whenever one of its tool calls changes."""
+"""Summarises Gemini CLI's chat log, in which a message is written again whenever one of its tool calls changes.
+
+A message without calls counts as the end of the turn, unless it is written again with calls. Some records, without
+their other fields, and the turn after each:
+
+    {"type": "user", "content": [{"text": "Run the tests"}]}
+        -> WORKING
+    {"type": "gemini", "content": "I will."}
+        -> DONE
+    {"type": "gemini", "content": "I will.",
+     "toolCalls": [{"id": "t1", "name": "run_shell_command", "args": {"command": "make test"}, "status": "scheduled"}]}
+        -> WORKING, with the open call `make test`
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,17 @@
-"""Summarises pi's session log."""
+"""Summarises pi's session log.
+
+Some records, without their other fields, and the turn after each:
+
+    {"message": {"role": "user", "content": [{"type": "text", "text": "Run the tests"}]}}
+        -> WORKING
+    {"message": {"role": "assistant", "stopReason": "toolUse",
+                 "content": [{"type": "toolCall", "id": "t1", "name": "bash", "arguments": {"command": "make test"}}]}}
+        -> WORKING, with the open call `make test`
+    {"message": {"role": "toolResult", "toolCallId": "t1"}}
+        -> WORKING
+    {"message": {"role": "assistant", "stopReason": "stop", "content": [{"type": "text", "text": "All pass."}]}}
+        -> DONE, with the answer "All pass."
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,15 @@
 """Turns Markdown into a tree of headings, list items and other blocks, each with its lines.
 
 markdown-it finds the blocks. Items are nested by their indentation, because people indent less than CommonMark asks.
+
+For example:
+
+    # Shop                       HEADING "Shop"
+    1. [ ] Add a cart              ITEM "Add a cart", with an open box
+      - Keep it in a cookie          ITEM "Keep it in a cookie"; CommonMark would need three spaces to nest it
+
+    Later:                         LABEL "Later:"
+    - [x] Add search                 ITEM "Add search", with a ticked box
 """
 
 from __future__ import annotations

@@ -1,4 +1,15 @@
-"""Reads a list as the user chose to, and writes the text that each agent gets."""
+"""Reads a list as the user chose to, and writes the text that each agent gets.
+
+For example:
+
+    - [x] Add a cart
+    - [ ] Add search
+      - Matches titles only
+    - [ ] Fix the login page
+
+gives two tasks that run side by side. The ticked item is left out, and the nested one is a detail in the text of "Add
+search". With `run=IN_ORDER`, the second task waits for the first. With `keep=(1,)`, the ticked item is planned too.
+"""
 
 from __future__ import annotations
 
