@@ -1,9 +1,9 @@
 """Events that change the fleet, and the pure function that applies one.
 
-To simply replace fields, no event is needed: call `core.update_fleet(away=True)`. An event class exists where a change
-needs logic or a line in the event log. Only a change that the user can see raises the fleet's revision number and calls
-the listeners. If the registry is unreadable, the fleet keeps the agents from the last successful read, with the time of
-that read (WRI-11).
+To simply replace fields, no event is needed: call `core.update_fleet(is_away=True)`. An event class exists where a
+change needs logic or a line in the event log. Only a change that the user can see raises the fleet's revision number
+and calls the listeners. If the registry is unreadable, the fleet keeps the agents from the last successful read, with
+the time of that read (WRI-11).
 """
 
 from __future__ import annotations
@@ -67,7 +67,7 @@ class RegistryLockInspected:
     """An event with the result of inspecting the registry lock.
 
     `apply_event_to_fleet` later fills in two fields of `seen`: how many inspections have found this same lock
-    (`looks`), and when the first one did (`first_mono`).
+    (`inspection_count`), and when the first one did (`first_mono`).
     """
 
     seen: RegistryLockState
@@ -188,7 +188,7 @@ def _apply_mail_counts(fleet: Fleet, counts: Mapping[str, InboxSummary]) -> Flee
         if handle not in fleet.registry_entries:
             continue
         old = fleet.get_mail(handle)
-        # A failed count is not 0: the last good numbers stay, and `trust` marks them as stale.
+        # A failed count is not 0: the last good numbers stay, and `count_status` marks them as stale.
         succeeded = new.count_status is MailCountStatus.COUNTED
         kept = new._replace(unread=old.unread, oldest=old.oldest, total=old.total, not_news=old.not_news)
         mail[handle] = new if succeeded else kept._replace(asked=old.asked, newest_at=old.newest_at)

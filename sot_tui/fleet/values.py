@@ -103,7 +103,7 @@ class RegistryEntry(NamedTuple):
     """The recorded work state, or else the one derived from the facts; None if the entry has neither."""
     summary: str = ""
     fact: str = ""
-    """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `is_done`, or empty."""
+    """The fact that determined the state: `dialog`, `question`, `floor`, `waiting`, `done`, or empty."""
     turn_started_by: str = ""
     """Who started the running turn, `user` or `machine`; empty when none runs."""
     is_done: bool = False

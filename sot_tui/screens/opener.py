@@ -1,7 +1,7 @@
 """Loads screens lazily after the first frame, and opens screens for code that cannot import them.
 
-A screen normally opens another by importing it and calling `push_screen` or `wait_for`. A base class cannot import its
-own subclasses, so it names one to `machine_state.open`, and the app creates it here.
+A screen normally opens another by importing it and calling `push_screen` or `push_screen_and_await_result`. A base
+class cannot import its own subclasses, so it names one to `machine_state.open`, and the app creates it here.
 """
 
 from __future__ import annotations

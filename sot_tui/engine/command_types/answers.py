@@ -31,7 +31,7 @@ class MarkTurnSeen(Command[CommandOutcome], name="clear_done", access=WRITES):
 @json_keys(snoozed="aside")
 @frozen
 class SnoozeWaitingAgent(Command[CommandOutcome], name="set_aside", access=WRITES):
-    """Snooze an agent's request for attention until the agent's state changes. `aside=False` ends the snooze."""
+    """Snooze an agent's request for attention until the agent's state changes. `snoozed=False` ends the snooze."""
 
     handle: str
     snoozed: bool = True

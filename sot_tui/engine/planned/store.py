@@ -94,7 +94,7 @@ class TaskStore:
         await self._write(self.contents._replace(tasks=tasks, finished=finished))
 
     async def save_working_times(self, secs_by_task: Mapping[str, float]) -> None:
-        """Set `worked`, also for finished tasks."""
+        """Set `worked_secs`, also for finished tasks."""
         tasks, finished = (
             tuple(stored._replace(worked_secs=secs_by_task.get(stored.task.id, stored.worked_secs)) for stored in group)
             for group in (self.contents.tasks, self.contents.finished)

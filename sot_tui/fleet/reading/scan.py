@@ -85,7 +85,7 @@ def convert_inspection_to_lock_state(
 
 
 def count_unread_mail(home: CommHome, handle: str, *, locked: bool = True) -> InboxSummary:
-    """Count the unread mail of an address. If counting fails, the result's `trust` field says so.
+    """Count the unread mail of an address. If counting fails, the result's `count_status` says so.
 
     With `locked`, the inbox is locked while counting, which creates its lock file if needed. Without it, the count may
     include a message whose sender then fails and removes it again.
@@ -106,7 +106,7 @@ def scan_fleet(
     is_brief: bool = False,
     is_engine_silent: bool = False,
 ) -> Fleet:
-    """Read all sources once. One that cannot be read is reported in the result's `faults`.
+    """Read all sources once. One that cannot be read is reported in the result's `service_failures`.
 
     A brief scan leaves out what decides no state and no phase: other inboxes, the registry lock and snoozes.
     """

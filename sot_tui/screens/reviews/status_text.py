@@ -25,7 +25,7 @@ _PANEL_FILES = 4
 
 
 def find_agent_folder(line: AgentListEntry | None) -> str:
-    """Return the folder that an agent works in, or "" if the agent runs on another machine than `fleet` describes."""
+    """Return the folder that an agent works in, or "" if the agent runs on another machine than its engine."""
     if line is None or line.state is State.YOU or not line.agent.is_local:
         return ""
     return line.agent.work_folder

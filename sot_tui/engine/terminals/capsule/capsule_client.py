@@ -196,7 +196,7 @@ class CapsuleClient:
             raise self._abort_connection(f"history that cannot be read: {error}") from error
 
     def on_changed(self, callback: Callable[[], None]) -> None:
-        """Register a callback for screen changes. After firing, it does not fire again until `snapshot` is called."""
+        """Register a callback for screen changes. After firing, it waits for the next `fetch_screen_snapshot`."""
         self._on_changed.append(callback)
         if len(self._on_changed) == 1:
             self._write_request("watch")
