@@ -2,6 +2,10 @@
 
 Cancel has focus at first. The dialog stays open during a single merge, to show its output and result: `Esc` cancels the
 merge, and `z` leaves it running. The progress of several merges is shown in the queue dialog instead.
+
+This module has the dialog's flow: fetching plans, its actions, and the dialogs that replace it. `plan_scope` chooses
+the tasks, `proposal` holds the plans and the user's choices, `plan_text` and `plan_buttons` word them, `plan_frame`
+lays them out, and `landing_dialog` follows the running merge.
 """
 
 from __future__ import annotations
@@ -18,18 +22,16 @@ from sot_tui.engine.client import (
     PlanMergeUndo,
     PreviewMerges,
 )
-from sot_tui.fleet.queries.branch_titles import get_branch, get_title, list_tasks_below
-from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs import project
-from sot_tui.screens.list import accepted
-from sot_tui.screens.merges import plan_text
+from sot_tui.screens.merges import plan_buttons, plan_scope, plan_text
 from sot_tui.screens.merges.commit_dialog import CommitDialog
 from sot_tui.screens.merges.form import MergeForm
 from sot_tui.screens.merges.landing_dialog import UPDATING, LandingDialog
 from sot_tui.screens.merges.other_marked import OtherMarkedAgents
 from sot_tui.screens.merges.plan_frame import MergePlanFrame
-from sot_tui.screens.merges.proposal import GO_ON, ONE_EACH, MergeProposal
+from sot_tui.screens.merges.plan_scope import PlanScope
+from sot_tui.screens.merges.proposal import ONE_EACH, MergeProposal
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.servers import sending
 from sot_tui.screens.servers.fetch_dialog import FetchDialog
@@ -122,36 +124,35 @@ class MergeDialog(LandingDialog):
             return
         if not await self._send_newest_commits():
             return
-        for_request = self._proposal.needs_request_plans
-        unchanged = () if for_request else self._list_unchanged_tasks()
-        agents = self._list_tasks_of_request() if for_request else (*self._list_sent_below(), *self._agents, *unchanged)
+        scope = self._choose_scope()
+        proposal = self._proposal
         result = await self.machine_state.client.run_command(
-            PreviewMerges(agents, self._into, self._proposal.deletes_ignored, self._proposal.files, for_request)
+            PreviewMerges(scope.agents, self._into, proposal.deletes_ignored, proposal.files, scope.for_request)
         )
         if self._switch_to_commit_if_due(result.previews):
             return
         if not await self._ask_about_projects(result.previews):
             return
-        if self._proposal.differs_apart_from_own_commit(result.previews):
+        if proposal.differs_apart_from_own_commit(result.previews):
             self._discard_outdated_output()
-        is_first_plan = not self._proposal.method
-        self._adopt_plans(result.previews, agents, unchanged, for_request=for_request)
-        if is_first_plan and self._proposal.method:
+        is_first_plan = not proposal.method
+        self._adopt_plans(result.previews, scope)
+        if is_first_plan and proposal.method:
             if self._preferred_method:
-                self._proposal.choose_method(self._preferred_method)
+                proposal.choose_method(self._preferred_method)
             if self._can_skip_to_pull_request():
                 self._switch_to_pull_request()
                 return
         # The project's method is known only from the first plan, and the user may choose another while a later plan is
         # being fetched.
-        is_wrong_kind = self._proposal.method != PULL_REQUEST if for_request else self._proposal.needs_request_plans
+        is_wrong_kind = proposal.method != PULL_REQUEST if scope.for_request else proposal.needs_request_plans
         if is_wrong_kind:
             self.call_later(self._fetch_merge_plans)
             return
         self._busy_text = ""
         self._error = self._error or result.error
         self._update_display()
-        folder = self._proposal.folder_to_undo
+        folder = proposal.folder_to_undo
         if folder:
             undo_plan = await self.machine_state.client.run_command(PlanMergeUndo(folder))
             self._has_merge_to_undo = not undo_plan.error
@@ -206,30 +207,22 @@ class MergeDialog(LandingDialog):
             self._error += f". The plan has changed since. In the list, {key} shows why it failed"
         self._output = MergeOutputTail()
 
-    def _adopt_plans(
-        self,
-        previews: tuple[MergePreview, ...],
-        agents: tuple[str, ...],
-        unchanged: tuple[str, ...],
-        *,
-        for_request: bool,
-    ) -> None:
-        """Put the plans of `agents` into the proposal, with the names that the agent list gives them."""
-        proposal = self._proposal
-        proposal.is_planned_for_request = for_request
-        proposal.carried = set()
-        if for_request:
-            selected = {entry.agent.id for entry in self._list_selected_entries()}
-            proposal.carried = set(agents) - selected
-        proposal.unchanged = set(unchanged)
-        proposal.set_merge_previews(previews)
-        entries = self._find_entries(preview.agent for preview in previews)
-        proposal.titled = {entry.agent.id for entry in entries if entry.label.title}
-        proposal.names = {entry.agent.id: entry.title for entry in entries}
+    def _choose_scope(self) -> PlanScope:
         fleet = self.machine_state.fleet
-        below = (task for entry in entries for task in list_tasks_below(fleet, entry.agent))
-        branches = ((get_branch(fleet, task), get_title(task)) for task in below)
-        proposal.other_titles = {branch.name: title for branch, title in branches if branch}
+        selected = self._list_selected_entries()
+        if self._proposal.needs_request_plans:
+            agents = plan_scope.list_tasks_of_request(fleet, selected, self.machine_state.now())
+            return PlanScope(agents, for_request=True)
+        if self._into:  # other tasks come along only to the usual target
+            return PlanScope(self._agents)
+        unchanged = plan_scope.list_unchanged_tasks(self.dashboard.all_agents.entries.values(), selected, self._can_add)
+        return PlanScope((*plan_scope.list_sent_below(fleet, selected), *self._agents, *unchanged), unchanged)
+
+    def _adopt_plans(self, previews: tuple[MergePreview, ...], scope: PlanScope) -> None:
+        scope.record_in(self._proposal, self._list_selected_entries())
+        self._proposal.set_merge_previews(previews)
+        planned = self._find_entries(preview.agent for preview in previews)
+        plan_scope.name_tasks(self._proposal, self.machine_state.fleet, planned)
 
     def _can_be_replaced(self) -> bool:
         # Marked agents on other machines get their dialogs after this one, and would be silently skipped.
@@ -241,36 +234,6 @@ class MergeDialog(LandingDialog):
         return (
             self._can_be_replaced() and proposal.hands_over and proposal.is_for_single_agent and proposal.can_any_land
         )
-
-    def _list_unchanged_tasks(self) -> tuple[str, ...]:
-        """Return the ids of other accepted tasks, in the same projects, that changed nothing.
-
-        When several tasks land on their usual target, these are cleaned up along with them.
-        """
-        selected = self._list_selected_entries()
-        if len(selected) < 2 or self._into:
-            return ()
-        projects = {(entry.machine, entry.check.repository) for entry in selected if entry.check}
-        unchanged = []
-        for entry in self.dashboard.all_agents.entries.values():
-            is_unchanged = accepted.is_accepted(entry) and accepted.has_nothing_to_merge(entry)
-            is_in_same_project = entry.check is not None and (entry.machine, entry.check.repository) in projects
-            if is_unchanged and is_in_same_project and self._can_add(entry.agent.id):
-                unchanged.append(entry.agent.id)
-        return tuple(unchanged)
-
-    def _list_sent_below(self) -> tuple[str, ...]:
-        """Return the ids of the tasks in a combined request that the selected ones build on. They join that request."""
-        selected = [entry.agent for entry in self._list_selected_entries()]
-        below = (task for agent in selected for task in list_tasks_below(self.machine_state.fleet, agent))
-        sent = (task.id for task in below if task.pull_request.part and task not in selected)
-        return () if self._into else tuple(dict.fromkeys(sent))
-
-    def _list_tasks_of_request(self) -> tuple[str, ...]:
-        """Return the ids of the selected tasks, and of the others in a combined pull request with them."""
-        selected = [entry.agent for entry in self._list_selected_entries()]
-        tasks = list_tasks_of_update(self.machine_state.fleet, selected, self.machine_state.now())
-        return tuple(agent.id for agent in tasks)
 
     def action_method(self) -> None:
         """Cycle to the next merge method."""
@@ -367,26 +330,7 @@ class MergeDialog(LandingDialog):
 
     def _show_buttons(self) -> None:
         """Label each button with what it would do now, and hide those whose action is refused."""
-        proposal = self._proposal
-        has_conflicts = any(merge.description.has_conflicts for merge in proposal.planned_merges)
-        if has_conflicts:
-            request = "resolve"
-        elif self._output.fix_prompt:
-            request = "fix"
-        else:
-            request = "commit"
-        has_failed = request == "fix" or self._output.is_project_at_fault
-        confirm_label = proposal.confirm_label
-        if not proposal.has_commits:
-            confirm_label = "Clean up"
-        elif has_failed and confirm_label != GO_ON:
-            confirm_label = "Retry"  # "Merge" would suggest that the failed check can be skipped
-        way_on = self._way_on
-        labels = {
-            "confirm": confirm_label,
-            "reply": way_on.label if way_on else f"Ask it to {request}",
-            "background": "Run in background",
-        }
+        labels = plan_buttons.label_buttons(self._proposal, self._output, self._way_on)
         possible = {name for name in labels if not self.explain_why_action_unavailable(name)}
         for name, label in labels.items():
             self._frame.show_button(name, label, is_possible=name in possible)
