@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""`make demo`: open the dashboard on simulated agents in real terminals, and on a night's finished tasks.
+"""`make demo`: open the dashboard on simulated agents in real terminals, and on a night's list of tasks.
 
     tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and send mail
     tools/demo.py --headless 60             run them for 60 seconds without the dashboard
-    tools/demo.py --lock-after 5            seconds from your joining until a process dies holding the lock (20)
+    tools/demo.py --lock-after 5            seconds of quiet in the registry until a process dies holding its lock (2)
+
+The dashboard starts first, and the agents arrive while the user looks. So this file imports nothing slow.
 
 Everything is in one temporary folder: comm home, state root, runtime folder, settings, HOME and the projects. None of
 the user's files are read or written. However the demo ends, its processes are stopped and the folder is removed.
@@ -12,7 +14,6 @@ the user's files are read or written. However the demo ends, its processes are s
 from __future__ import annotations
 
 import argparse
-import asyncio
 import fcntl
 import json
 import os
@@ -26,43 +27,23 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import demo_code
-import demo_conversations
 import demo_night
-from demo_session import ROLES, USER_ADDRESS, has_joined, stale_lock_exists
 
-from sot_tui.base import paths, processes
-from sot_tui.base.errors import SotError
-from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
-from sot_tui.comm import mounts, registry_lock
+from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.caller import ancestry
+from sot_tui.comm import mounts
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.engine.client import CreateRow, PlanTasks
-from sot_tui.engine.service import Engine
-from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.fleet.lifecycle.status import get_task_status
-from sot_tui.fleet.planned.task_list import ListedTask
-from sot_tui.fleet.roster import get_roster
-from sot_tui.screens.list import layout
-from sot_tui.work import git, new_worktree
-from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 HOST = "box"
+TOOLS = Path(__file__).resolve().parent
 TEMP_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108  (a private folder is created in one of them)
 """Candidates for the demo's parent folder. One in which a dead process's lock can be cleared is preferred."""
 SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
-POLL_SECS = 0.2
-STALE_LOCK_CHECK_SECS = 3.0
-"""If the stale lock disappears sooner than this, a write that was in progress cleared it, so it is created again."""
-ENGINE_START_TIMEOUT_SECS = 60.0
-"""The time limit for the demo's engine to become ready to start terminals. It normally needs far less."""
-NIGHT_TIMEOUT_SECS = 120.0
-"""If the night takes longer than this, the dashboard opens anyway and shows the rest of it."""
-WORKER_EXIT_SECS = 15.0
 EXIT_GRACE_SECS = 3.0
-"""How long a process may take to exit before it is killed."""
+"""How long the dashboard may take to exit before it is killed."""
 _REMOVED_ENV_PREFIXES = (
     "SOT_",
     "COMM_",
@@ -70,6 +51,7 @@ _REMOVED_ENV_PREFIXES = (
     "CODEX",
     "COPILOT",
     "GEMINI",
+    "DBUS_",
     "STEWARD_",
     "GIT_",
     "GH_",
@@ -81,31 +63,12 @@ _REMOVED_ENV_PREFIXES = (
 """Variables that would make a demo agent act as the session that started the demo, or use the user's own files."""
 
 
-class DemoProcessInfo(SystemProcessInfo):
-    """Real process information, with the demo's host name."""
-
-    def host_name(self) -> str:
-        return HOST
-
-
-def _exit_holding_registry_lock(folder: Path) -> None:
-    home = CommHome(f"{folder}/comm", procs=DemoProcessInfo())
-    with open(folder / "command.lock", "rb") as command_lock:
-        fcntl.flock(command_lock, fcntl.LOCK_EX)
-        held = registry_lock.acquire_registry_lock(home, registry_lock.RegistryLockTimeout.RULED)
-        if isinstance(held, registry_lock.HeldRegistryLock):
-            (folder / "stale-lock").write_text(
-                f"{home.registry_lock_path}\n{held.record.serialized_lock_file_line}", encoding="utf-8"
-            )
-        os._exit(0)
-
-
 class Demo:
     """One run of the demo, with its folder and its processes."""
 
-    def __init__(self, stale_lock_delay: float) -> None:
+    def __init__(self, lock_quiet_secs: float) -> None:
         self.received_signals: list[int] = []
-        self._stale_lock_delay = stale_lock_delay
+        self._lock_quiet_secs = lock_quiet_secs
         self._dashboard: subprocess.Popen[bytes] | None = None
         self._alive_descriptor = -1
         """A locked file that tells the agents that the demo still runs. The kernel unlocks it when this process exits.
@@ -114,9 +77,11 @@ class Demo:
             signal.signal(number, lambda received, _: self.received_signals.append(received))
         self.folder = _create_demo_folder()
         self.home = CommHome(f"{self.folder}/comm")
+        self._project = self.folder / "home/src" / demo_night.PROJECT
+        """Where the dashboard opens, and so where it proposes to start an agent or a list."""
 
-    def set_up(self) -> str:
-        """Create the folders and set the environment. Return an error message, or an empty string on success."""
+    def set_up(self) -> None:
+        """Create the folders and set the environment. Raises SotError."""
         kept = {name: value for name, value in os.environ.items() if not name.startswith(_REMOVED_ENV_PREFIXES)}
         os.environ.clear()
         os.environ.update(kept, SOT_COMM_HOME=self.home.path, SOT_SELF_HOST=HOST, SOT_COMM_TEST_HOST=HOST)
@@ -128,8 +93,8 @@ class Demo:
         os.environ["GIT_CONFIG_NOSYSTEM"] = "1"  # the machine's settings may demand signatures or run hooks
         (self.folder / "home/.claude").mkdir()
         (self.folder / "home/.gitconfig").write_text("[user]\nname = Demo\nemail = demo@example.com\n", "utf-8")
-        script = Path(__file__).resolve().with_name("demo_session.py")
-        (self.folder / "command.lock").touch()
+        self._project.mkdir(parents=True)
+        script = TOOLS / "demo_session.py"
         self._alive_descriptor = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         fcntl.flock(self._alive_descriptor, fcntl.LOCK_EX)
         settings = self.folder / _FOLDERS["XDG_CONFIG_HOME"] / "sot"
@@ -143,158 +108,60 @@ class Demo:
         (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
         ensure_comm_home(self.home)
-        return mounts.write_lock_manager_file_if_hub(self.home, named_hub=True).error
+        if error := mounts.write_lock_manager_file_if_hub(self.home, named_hub=True).error:
+            raise RefusedError(error)
 
-    def _create_project(self, name: str) -> str:
-        """Create a repository, or a worktree of an earlier one. Without git, create a plain folder."""
-        repo, _, branch = name.partition("-wt-")
-        source = self.folder / "home/src"
-        path = source / name
-        if branch:
-            with suppress(SotError):
-                path = Path(new_worktree.create_worktree(str(source / repo), branch).path)
-        if not path.exists():
-            files = [role.file for other, role in ROLES.items() if other.partition("-wt-")[0] == repo]
-            demo_code.create_repository(path, demo_code.make_sample_files(files))
-        task = ROLES[name].prompt
-        file = ROLES[name].file
-        if branch or name not in {"shop", "billing"}:
-            demo_code.make_changes(path, file, task, commit=bool(branch) or name == "docs")
-        return str(path)
+    def run_with_dashboard(self) -> int:
+        """Open the dashboard and play the demo until it closes. Return its exit code."""
+        command = [sys.executable, str(TOOLS / "demo_dashboard.py")]
+        dashboard = self._dashboard = subprocess.Popen(command, cwd=self._project)
+        # A dashboard that an agent has started is read-only, so it runs no engine.
+        is_read_only = bool(ancestry.explain_why_process_is_not_user(self.home, os.getpid()))
+        self._play(lambda: dashboard.poll() is None, hosts_engine=is_read_only)
+        return dashboard.returncode or 0
 
-    def can_clear_stale_locks(self) -> bool:
-        """Return whether a dead process's lock can be cleared here. If not, the demo creates none."""
-        return build_record_for_this_process(
-            self.home.procs, fresh_reads=mounts.comm_home_guarantees_fresh_reads(self.home)
-        ).has_all_identity_fields
+    def run_headless(self, seconds: float) -> None:
+        print(f"comm home: {self.home.path}", flush=True)
+        deadline = time.monotonic() + seconds
+        self._play(lambda: time.monotonic() < deadline, hosts_engine=True)
 
-    async def start_agents(self) -> str:
-        """Start the agents with a temporary engine; the dashboard takes them over. Return an error message, if any."""
-        columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
-        size = layout.choose_window_split(columns, lines, len(ROLES), 0).get_focused_terminal_size(columns, lines - 3)
-        async with Engine(self.home, os.environ, window=False) as engine:
-            deadline = time.monotonic() + ENGINE_START_TIMEOUT_SECS
-            while engine.rows is None and time.monotonic() < deadline:  # noqa: ASYNC110  (another task sets it)
-                await asyncio.sleep(POLL_SECS / 10)
-            if error := await self._plan_night(engine, size):
-                return error
-            for name in ROLES:
-                if self.received_signals:
-                    break
-                outcome = await engine.run_command(CreateRow("", self._create_project(name), size=size))
-                if not outcome.succeeded:
-                    return outcome.message
-            await self._wait_for_morning(engine)
-        demo_conversations.write_past_conversations(self.folder / "home")
-        api = self.folder / "home/src/api"
-        demo_code.create_repository(api, demo_code.make_sample_files(["limits.py"]))
-        demo_conversations.simulate_background_session(self.folder / "home", api)
-        return ""
+    def _play(self, is_running: Callable[[], bool], *, hosts_engine: bool) -> None:
+        import asyncio  # noqa: PLC0415  (slow: after the dashboard has started)
 
-    async def _plan_night(self, engine: Engine, size: tuple[int, int]) -> str:
-        """Create the night's project, with an approved check, and plan its tasks. Return an error message, if any."""
-        if not shutil.which("git"):
-            return ""  # the rest of the demo works without it
-        project = self.folder / "home/src" / demo_night.PROJECT
-        demo_code.create_repository(project, demo_night.FILES)
-        git.run(str(project), "config", "sot-tui.check", demo_night.CHECK)
-        approval.approve(git.find_common_git_folder(str(project)), demo_night.CHECK)
-        tasks = tuple(ListedTask(task.text) for task in demo_night.TASKS)
-        plan = await engine.run_command(PlanTasks(root=str(project), tasks=tasks, size=size))
-        return "" if plan.succeeded else plan.message
+        import demo_play  # noqa: PLC0415  (see above)
 
-    async def _wait_for_morning(self, engine: Engine) -> None:
-        deadline = time.monotonic() + NIGHT_TIMEOUT_SECS
-        while _is_night_under_way(engine) and not self.received_signals and time.monotonic() < deadline:  # noqa: ASYNC110
-            await asyncio.sleep(POLL_SECS)
+        def goes_on() -> bool:
+            return is_running() and not self.received_signals
 
-    async def _end_terminals(self) -> None:
-        """End all terminals, including those that the user started."""
-        folder = os.path.dirname(paths.row_folder(os.environ, "any"))
-        with suppress(FileNotFoundError):
-            names = self.home.disk.listdir(folder)
-            await asyncio.gather(*(_end_terminal(paths.capsule_socket_path(f"{folder}/{name}")) for name in names))
+        asyncio.run(demo_play.play(self.home, self._lock_quiet_secs, goes_on, hosts_engine=hosts_engine))
 
-    def start_dashboard(self) -> subprocess.Popen[bytes]:
-        self._dashboard = subprocess.Popen([sys.executable, "-m", "sot_tui"], cwd=self.folder / "home/src")
-        return self._dashboard
-
-    async def wait_for_end(self, is_running: Callable[[], bool]) -> None:
-        """Wait until the demo ends. Create one stale lock after the user has joined, since joining would clear it."""
-
-        async def sleep_while_running(seconds: float) -> bool:
-            deadline = time.monotonic() + seconds
-            while is_running() and not self.received_signals:
-                if time.monotonic() >= deadline:
-                    return True
-                await asyncio.sleep(POLL_SECS)
+    def has_dashboard_quit(self) -> bool:
+        """Return whether the dashboard has ended by itself, or does so in a moment."""
+        if self._dashboard is None:
             return False
-
-        while not has_joined(self.folder, USER_ADDRESS) and await sleep_while_running(POLL_SECS):
-            pass
-        pause = self._stale_lock_delay
-        while self.can_clear_stale_locks() and await sleep_while_running(pause) and not stale_lock_exists(self.folder):
-            lock_holder = await asyncio.create_subprocess_exec(sys.executable, __file__, "--die-in", str(self.folder))
-            await lock_holder.wait()
-            pause = STALE_LOCK_CHECK_SECS
-        await sleep_while_running(float("inf"))
-
-    async def run_headless(self, seconds: float) -> None:
-        """Run the engine without a dashboard for this many seconds."""
-        async with Engine(self.home, os.environ):
-            print(f"comm home: {self.home.path}", flush=True)
-            deadline = time.monotonic() + seconds
-            await self.wait_for_end(lambda: time.monotonic() < deadline)
+        with suppress(subprocess.TimeoutExpired):
+            self._dashboard.wait(EXIT_GRACE_SECS)
+        return self._dashboard.returncode is not None
 
     def clean_up(self) -> None:
         """End all processes and remove the demo's folder."""
         for number in SIGNALS:
             signal.signal(number, signal.SIG_IGN)
+        import asyncio  # noqa: PLC0415  (slow: after the dashboard has started)
+
+        import demo_play  # noqa: PLC0415  (see above)
+
         if self._dashboard is not None and self._dashboard.poll() is None:
             self._dashboard.terminate()
         if self._alive_descriptor >= 0:
             os.close(self._alive_descriptor)
-        asyncio.run(self._end_terminals())
-        if self._dashboard is not None:
-            with suppress(subprocess.TimeoutExpired):
-                self._dashboard.wait(EXIT_GRACE_SECS)
+        asyncio.run(demo_play.end_terminals(self.home))
+        if self._dashboard is not None and not self.has_dashboard_quit():
             self._dashboard.kill()
             self._dashboard.wait()
-        asyncio.run(self._end_terminals())  # a terminal that was starting had no socket the first time
-        # A check's worker outlives its engine for a moment, and would create its lock in the removed folder.
-        deadline = time.monotonic() + WORKER_EXIT_SECS
-        while self._has_workers() and time.monotonic() < deadline:
-            time.sleep(POLL_SECS)
+        asyncio.run(demo_play.end_terminals(self.home))  # a terminal that was starting had no socket the first time
+        demo_play.wait_for_workers(self.home)
         shutil.rmtree(self.folder, ignore_errors=True)
-
-    def _has_workers(self) -> bool:
-        own_home = {"SOT_COMM_HOME": self.home.path}
-        for pid in processes.list_all_pids() or ():
-            is_worker = any(word.endswith(".worker") for word in processes.read_arguments(pid) or ())
-            if is_worker and processes.read_selected_env_vars(pid, own_home) == own_home:
-                return True
-        return False
-
-
-def _is_night_under_way(engine: Engine) -> bool:
-    fleet = engine.fleet
-    tasks = (agent for agent in get_roster(fleet) if agent.planned_task or agent.task)
-    statuses = (get_task_status(fleet, agent, engine.now()) for agent in tasks)
-    return any(status and status.is_under_way for status in statuses)
-
-
-async def _end_terminal(socket_path: str) -> None:
-    with suppress(CapsuleUnreachable, CapsuleVersionMismatch):
-        client = await CapsuleClient.open(socket_path)
-        capsule_pid = (await client.fetch_terminal_status()).pid
-        try:
-            await client.request_agent_stop("the demo is over")
-            async with asyncio.timeout(EXIT_GRACE_SECS):
-                await client.closed.wait()
-        except TimeoutError:
-            os.kill(capsule_pid, signal.SIGKILL)
-        finally:
-            await client.close()
 
 
 _FOLDERS = {
@@ -316,17 +183,10 @@ def _create_demo_folder() -> Path:
 
 
 def _run_demo(demo: Demo, headless: float | None) -> int:
+    demo.set_up()
     if headless is None:
-        print("Starting the demo agents, and letting them work through a night's list …", flush=True)
-    if error := demo.set_up() or asyncio.run(demo.start_agents()):
-        print(f"The demo cannot run here: {error}", file=sys.stderr)
-        return 1
-    if headless is not None:
-        asyncio.run(demo.run_headless(headless))
-    elif not demo.received_signals:
-        dashboard = demo.start_dashboard()
-        asyncio.run(demo.wait_for_end(lambda: dashboard.poll() is None))
-        return dashboard.returncode or 0
+        return demo.run_with_dashboard()
+    demo.run_headless(headless)
     return 0
 
 
@@ -334,19 +194,24 @@ def main() -> int:
     """Run the demo. Return the dashboard's exit code, or 128 plus the number of the signal that ended the demo."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("--headless", type=float, metavar="SECONDS", help="run this long, without the dashboard")
-    parser.add_argument("--lock-after", type=float, default=20.0, metavar="SECONDS", help="delay of the stale lock")
-    parser.add_argument("--die-in", type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--lock-after", type=float, default=2.0, metavar="SECONDS", help="delay of the dead lock")
     options = parser.parse_args()
-    if options.die_in:
-        _exit_holding_registry_lock(options.die_in)
     if options.headless is None and not (os.isatty(0) and os.isatty(1)):
         print("the demo needs a terminal; --headless SECONDS runs it without one", file=sys.stderr)
         return 2
     demo = Demo(options.lock_after)
+    code = 0
+    failure = ""
     try:
         code = _run_demo(demo, options.headless)
+    except SotError as error:
+        if not demo.has_dashboard_quit():  # a dashboard that is closing refuses the agents that are still to start
+            failure = error.message
     finally:
         demo.clean_up()
+    if failure:
+        print(f"The demo cannot run here: {failure}", file=sys.stderr)
+        return 1
     with suppress(OSError):  # the terminal may have been closed
         print("The demo is over, so its agents have now been stopped and its files removed.", flush=True)
     return 128 + demo.received_signals[0] if demo.received_signals else code

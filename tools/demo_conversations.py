@@ -20,6 +20,7 @@ PAST_CONVERSATIONS = (
     ("docs", 700, "How should we handle translations?", "Use one folder for each language, with English as fallback."),
 )
 """Project, hours ago, prompt and answer."""
+BACKGROUND_FILES = {"limits.py": "def bucket_for(request):\n    return buckets[request.key]\n"}
 BACKGROUND_ANSWER = """\
 Limits now apply per API key.
 
@@ -47,7 +48,7 @@ def simulate_background_session(home: Path, folder: Path) -> None:
     session = SessionFileWriter(home, transcript, "bg")
     transcript.add_prompt("Limit by key instead of by address.")
     transcript.add_title("Rate limiter")
-    transcript.add_tool_result(transcript.add_tool_call("Read", file_path=f"{folder}/limits.py"), "412 lines")
+    transcript.add_tool_result(transcript.add_tool_call("Read", file_path=f"{folder}/limits.py"), "2 lines")
     change = {"old_string": "request.address", "new_string": "request.key"}
     transcript.add_tool_result(
         transcript.add_tool_call("Edit", file_path=f"{folder}/limits.py", **change), "The file has been updated."

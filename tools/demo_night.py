@@ -78,6 +78,11 @@ class Turn(NamedTuple):
     files: tuple[tuple[str, str | None], ...] = ()
     """Each file that it changes, with the new text. None deletes the file."""
 
+    @property
+    def report(self) -> str:
+        """The answer in the form that a task's briefing asks for. A turn that changes nothing ends in a question."""
+        return f"SITREP: {self.answer}" if self.files else f"SITREP-QUESTION: {self.answer}"
+
 
 class NightTask(NamedTuple):
     text: str

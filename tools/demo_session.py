@@ -3,11 +3,11 @@
 
     tools/demo_session.py FOLDER
 
-It plays the role named after its working folder, or a task of `demo_night.py`, then accepts tasks as prompts and as
-messages. It draws its input box, reports its status and writes its transcript and session file as Claude Code does, so
-the dashboard treats it as a real agent. For everything else it runs real sot-tui commands. These wait while the demo's
-stale lock exists, since any of them would clear it. It exits when the demo unlocks FOLDER/alive, and avoids slow
-imports.
+It plays the role of its working folder in `demo_day.py`, or a task of `demo_night.py`, then accepts tasks as prompts
+and as messages. It draws its input box, reports its status and writes its transcript and session file as Claude Code
+does, so the dashboard treats it as a real agent. For everything else it runs real sot-tui commands. Any of those clears
+a dead lock, so after its first turn it runs one only when the user has just written to it. It exits when the demo
+unlocks FOLDER/alive, and avoids slow imports.
 """
 
 from __future__ import annotations
@@ -26,61 +26,18 @@ import tty
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
-from typing import NamedTuple
 
 import demo_night
+from demo_day import GIFT_CARD_CORRECTION, GIFT_CARD_EXCHANGE, ROLES, Edit, Role
 from demo_records import TOOL_REJECTED_TEXT, SessionFileWriter, TranscriptWriter
 
-
-class Role(NamedTuple):
-    """The script of one simulated agent."""
-
-    behavior: str
-    title: str
-    prompt: str
-    file: str
-    text: str = ""
-    """The command that it runs or asks permission for, or else its answer."""
-
-
-ROLES = {
-    "infra": Role(
-        "asks", "Clean build", "make clean leaves old files behind. Fix it.", "Makefile", "rm -r build && make build"
-    ),
-    "billing": Role("works", "Split invoices", "Split invoices by tax rate.", "invoice.py", "pytest -q"),
-    "billing-wt-ledger": Role("asks", "Cents", "Store amounts in cents.", "ledger.py", "psql -f drop_amount_old.sql"),
-    "docs": Role("finishes", "Broken links", "Find and fix the broken links.", "links.py", "Every link works again."),
-    "docs-wt-french": Role("rests", "", "Add French to the language menu.", "menu.py", "French is in the menu."),
-    "importer": Role("crashes", "Nightly orders", "Import last night's orders.", "orders.py", "python orders.py"),
-    "mobile": Role("writes", "Next release", "Prepare the next release.", "release.py", "Release main or next?"),
-    "parser": Role("works", "Faster parser", "Make the parser faster.", "tokens.py", "python bench.py"),
-    "shop": Role("works", "Coupon expiry", "Let coupons expire at midnight.", "cart.py", "pytest -q"),
-    "shop-wt-checkout": Role("waits", "Gift cards", "Add gift cards to the checkout.", "checkout.py", "for CI"),
-    "shop-wt-search": Role("works", "Typos", "Let the search forgive typos.", "rank.py", "pytest -q tests/search"),
-    "website": Role("rests", "New prices", "Update the prices.", "prices.py", "All three plans show the new prices."),
-}
-"""The role of the agent in each folder."""
-GIFT_CARD_EXCHANGE = (
-    (
-        "Gift cards change `Cart.total`. Does that clash with your coupons?\n\n"
-        "```python\ndef total(self) -> int:\n    return self.subtotal - self.gift_card\n```"
-    ),
-    (
-        "Take the coupon off first, or it discounts the card too:\n\n"
-        "```python\ndue = self.coupon.apply(self.subtotal)\nreturn max(0, due - self.gift_card)\n```"
-    ),
-    "Done, with a test. Merge my branch once CI passes.",
-)
-"""What the agents in shop-wt-checkout and shop write to each other, in turns."""
 USER_ADDRESS = "operator-box"
+TRIAL_COMMAND = "sh .sot-tui-trial/run"
+MAX_SHOWN_CHARS = 800
 TICK_SECS = 0.5
+TURN_SECS = 5.0
 ASK_AGAIN_SECS = 180.0
 _ANSWERS = ("Yes", "Yes, and don't ask again in this folder", "No, and tell it what to do differently (esc)")
-_EDITS = (
-    ("for item in list(items):", "for item in items:"),
-    ("return None", "raise LookupError(name)"),
-    ("found = load(path)", "found = cache.get(path) or load(path)"),
-)
 _KEY = re.compile(r"\x1b[\[O][0-?]*[@-~]|.", re.DOTALL)
 _PASTE_START = "\x1b[200~"
 _PASTE_END = "\x1b[201~"
@@ -96,21 +53,32 @@ def _read_or_empty(path: Path) -> bytes:
         return b""
 
 
-def has_joined(folder: Path, *handles: str) -> bool:
-    """Return whether all these addresses are in the demo's registry."""
-    registry = _read_or_empty(folder / "comm/registry.json")
-    return all(f'"{handle}"'.encode() in registry for handle in handles)
-
-
-def stale_lock_exists(folder: Path) -> bool:
-    """Return whether the stale registry lock that the demo created is still there."""
-    path, _, record = _read_or_empty(folder / "stale-lock").partition(b"\n")
-    return bool(record) and _read_or_empty(Path(os.fsdecode(path))) == record
+def has_user_joined(folder: Path) -> bool:
+    return f'"{USER_ADDRESS}"'.encode() in _read_or_empty(folder / "comm/registry.json")
 
 
 def run_git(*arguments: str) -> None:
     with suppress(OSError):  # the demo also runs without git
         subprocess.run(["git", *arguments], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+
+
+def _format_lines_missing_from(other: str, text: str, colour: str, sign: str) -> list[str]:
+    lines = enumerate(text.splitlines(), 1)
+    return [
+        f"{colour}{number:4} {sign} {line.strip()}\x1b[m" for number, line in lines if line not in other.splitlines()
+    ]
+
+
+def _format_input_rows(text: str, columns: int) -> list[str]:
+    """Return the rows of the input box. As in Claude Code, a long text is shown as a placeholder."""
+    line_breaks = text.count("\n")
+    if line_breaks > 2:
+        text = f"[Pasted text #1 +{line_breaks} lines]"
+    elif len(text) > MAX_SHOWN_CHARS:
+        text = "[Pasted text #1]"
+    width = max(1, columns - 4 if text.isascii() else columns // 2 - 2)
+    rows = [line[start : start + width] for line in text.split("\n") for start in range(0, len(line) or 1, width)]
+    return [f"❯\u00a0{rows[0]}", *(f"  {row}" for row in rows[1:])]
 
 
 class SimulatedAgent:
@@ -192,13 +160,10 @@ class SimulatedAgent:
 
     def _try_command(self, arguments: tuple[str, ...]) -> bool:
         """Run a sot-tui command and log any mail that it prints. Return False if it has to wait."""
-        with open(self.folder / "command.lock", "rb") as command_lock:
-            fcntl.flock(command_lock, fcntl.LOCK_EX)
-            is_too_early = f"@{USER_ADDRESS}" in arguments and not has_joined(self.folder, USER_ADDRESS)
-            if is_too_early or stale_lock_exists(self.folder):
-                return False
-            command = [sys.executable, "-m", "sot_tui", *arguments]
-            result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        if f"@{USER_ADDRESS}" in arguments and not has_user_joined(self.folder):
+            return False
+        command = [sys.executable, "-m", "sot_tui", *arguments]
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         if arguments[0] == "send" and result.returncode:  # its recipient has not started yet
             return False
         _, *parts = _MAIL.split(result.stdout)
@@ -209,10 +174,18 @@ class SimulatedAgent:
             self.has_read_mail = True
             if sender == USER_ADDRESS:
                 self.tasks.append((True, unquoted))
-            for message, reply in pairwise(GIFT_CARD_EXCHANGE):
-                if unquoted.startswith(message.partition("\n")[0]):
-                    self.commands.append(("send", f"@{sender}", reply))
+            self._continue_exchange(sender, unquoted)
         return True
+
+    def _continue_exchange(self, sender: str, text: str) -> None:
+        """Send the next message about gift cards, if `text` is the one before it."""
+        for message, reply in pairwise(GIFT_CARD_EXCHANGE):
+            if not text.startswith(message.partition("\n")[0]):
+                continue
+            if reply == GIFT_CARD_EXCHANGE[-1]:
+                self.make_edit(GIFT_CARD_CORRECTION)
+                run_git("commit", "--all", "-m", "Take the coupon off before the gift card")
+            self.commands.append(("send", f"@{sender}", reply))
 
     def show_input_box(self, seconds: float, *, working: bool = True) -> None:
         """Show the input box for this many seconds, or until there is a task."""
@@ -221,9 +194,8 @@ class SimulatedAgent:
             spinner = [f"\x1b[36m{'✶✸✹✺'[int(elapsed * 2) % 4]} Working…\x1b[m ({elapsed:.0f}s)", ""] if working else []
             columns = os.get_terminal_size().columns
             border = f"\x1b[90m{'─' * columns}\x1b[m"
-            width = columns - 4 if self._typed.isascii() else columns // 2 - 2
-            typed = self._typed[-width:].replace("\n", " ")
-            self.draw(footer=[*spinner, border, f"❯\u00a0{typed}\x1b[?25h", border], rows_below=1)
+            *rows, last_row = _format_input_rows(self._typed, columns)
+            self.draw(footer=[*spinner, border, *rows, f"{last_row}\x1b[?25h", border], rows_below=1)
             for key in self._poll_keys():
                 self._handle_key(key)
 
@@ -234,7 +206,7 @@ class SimulatedAgent:
             self._typed += " " if key == "\t" else "\n"
         elif key in "\r\n" and (task := self._typed.strip()):
             self._typed = ""
-            self.draw(f"> {' '.join(task.split())}", "")
+            self.draw(*(f"{' ' if number else '>'} {line}" for number, line in enumerate(task.splitlines())), "")
             if not task.startswith(_NEW_MAIL_NOTICE):  # it reads its mail by itself
                 self.tasks.append((False, task))
         elif key in "\x7f\b":
@@ -272,20 +244,28 @@ class SimulatedAgent:
         self.transcript.add_prompt(prompt)
         self.report_state("working")
 
-    def simulate_read(self, file: str) -> None:
-        self.transcript.add_tool_result(
-            self.transcript.add_tool_call("Read", file_path=os.path.abspath(file)), "412 lines"
-        )
-        self.log_step(f"\x1b[1mRead\x1b[m({file})", "└ 412 lines")
-
-    def simulate_edit(self, file: str, step: int, seconds: float = 0) -> None:
-        old, new = ("rm -f *.o", "rm -f *.o build/*.o") if file == "Makefile" else _EDITS[step % len(_EDITS)]
-        call = self.transcript.add_tool_call("Edit", file_path=os.path.abspath(file), old_string=old, new_string=new)
+    def read_file(self, file: str, seconds: float = 0) -> None:
+        call = self.transcript.add_tool_call("Read", file_path=os.path.abspath(file))
         self.show_input_box(seconds)
-        self.transcript.add_tool_result(call, f"The file {file} has been updated successfully.")
-        line = 12 + step * 17 % 80
+        result = f"{len(_read_or_empty(Path(file)).splitlines())} lines"
+        self.transcript.add_tool_result(call, result)
+        self.log_step(f"\x1b[1mRead\x1b[m({file})", f"└ {result}")
+
+    def make_edit(self, edit: Edit) -> None:
+        """Change a file, unless an earlier run has done so, and show the lines that differ."""
+        before = _read_or_empty(Path(edit.file)).decode(errors="replace")
+        if edit.new in before or edit.old not in before:
+            return
+        after = before.replace(edit.old, edit.new)
+        call = self.transcript.add_tool_call(
+            "Edit", file_path=os.path.abspath(edit.file), old_string=edit.old, new_string=edit.new
+        )
+        Path(edit.file).write_text(after, encoding="utf-8")
+        self.transcript.add_tool_result(call, f"The file {edit.file} has been updated successfully.")
         self.log_step(
-            f"\x1b[1mUpdate\x1b[m({file})", f"\x1b[31m{line:4} - {old}\x1b[m", f"\x1b[32m{line:4} + {new}\x1b[m"
+            f"\x1b[1mUpdate\x1b[m({edit.file})",
+            *_format_lines_missing_from(after, before, "\x1b[31m", "-"),
+            *_format_lines_missing_from(before, after, "\x1b[32m", "+"),
         )
 
     def simulate_bash(self, command: str, output: str, seconds: float = 0) -> None:
@@ -305,29 +285,26 @@ class SimulatedAgent:
             return "This is a demo, so no file has changed."
         file = f"NOTES-{Path.cwd().name}.md"  # its own, because a simulated agent cannot resolve a conflict
         with open(file, "a", encoding="utf-8") as notes:
-            notes.write(f"- {task}\n")
+            notes.write(f"- {task.splitlines()[0]}\n")
         run_git("add", file)
         run_git("commit", "-m", "Note a request")
-        return f"This is a demo, so I only wrote that into {file}."
+        return f"SITREP: This is a demo, so I only wrote that into {file}."
 
-    def end_turn(self, answer: str, *, status: str = "done") -> None:
-        """End a turn with an answer. `status` is what a hook would record, which has no text."""
+    def end_turn(self, answer: str) -> None:
         self.transcript.add_answer(answer)
         self.log_step(answer)
         self.report_state("done")
-        if status:
-            self.commands.append(("status", status))
 
     def run_pending_tasks(self) -> None:
         """Run each pending task in its own turn."""
         while self.tasks:
             by_message, task = self.tasks.pop(0)
             self.begin_turn(_NEW_MAIL_NOTICE if by_message else task)
-            self.commands.append(("status", "working"))
+            self.commands.append(("status", "idle"))  # what its first turn recorded no longer holds
             if by_message:
                 self.run_sot_tui_command("send", f"@{USER_ADDRESS}", f"Got it: {task[:200]}")
-            if not play_night_turn(self, task):
-                self.show_input_box(8)
+            if not (play_night_turn(self, task) or play_trial(self, task)):
+                self.show_input_box(TURN_SECS)
                 self.end_turn(self.commit_task_note(task))
 
     def wait_for_tasks(self, seconds: float) -> None:
@@ -353,6 +330,17 @@ def play_night_turn(agent: SimulatedAgent, prompt: str) -> bool:
     return False
 
 
+def play_trial(agent: SimulatedAgent, prompt: str) -> bool:
+    """Really run the project's check, if a plan tries this agent on it. Return False for any other prompt."""
+    if not prompt.endswith(f"Please run: {TRIAL_COMMAND}"):
+        return False
+    command = TRIAL_COMMAND.split()
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    agent.simulate_bash(TRIAL_COMMAND, result.stdout.strip(), TICK_SECS)
+    agent.end_turn("The command has ended.")
+    return True
+
+
 def exchange_night_mail(agent: SimulatedAgent, task: demo_night.NightTask) -> None:
     """Send the task's message, or wait for the one that another task has for it."""
     if task.message:
@@ -376,7 +364,7 @@ def commit_turn(agent: SimulatedAgent, turn: demo_night.Turn) -> None:
     if turn.files:
         run_git("add", "--all")
         run_git("commit", "-m", turn.subject)
-    agent.end_turn(turn.answer)
+    agent.end_turn(turn.report)
 
 
 def ask_repeatedly(agent: SimulatedAgent, role: Role) -> None:
@@ -387,7 +375,7 @@ def ask_repeatedly(agent: SimulatedAgent, role: Role) -> None:
         agent.transcript.add_tool_result(call, TOOL_REJECTED_TEXT if answer == 3 else "OK")
         agent.report_state("working")
         agent.log_step(f"\x1b[1mBash\x1b[m({role.text})", "└ Not run, as you asked" if answer == 3 else "└ OK")
-        agent.simulate_bash("make check", "214 passed", 45)
+        agent.simulate_bash("make check", "214 passed", 4 * TURN_SECS)
         agent.end_turn("All checks pass.")
         if answer == 2:
             return
@@ -396,26 +384,22 @@ def ask_repeatedly(agent: SimulatedAgent, role: Role) -> None:
         agent.begin_turn(role.prompt)
 
 
-def work_until_interrupted(agent: SimulatedAgent, role: Role, step: int) -> None:
+def work_until_interrupted(agent: SimulatedAgent, role: Role) -> None:
     """Work until there is a task or a queued prompt, then end the turn."""
     while not agent.has_queued_prompts() and not agent.tasks:
-        agent.simulate_bash(role.text, f"{214 + step} passed", 4 + step % 4)
-        agent.simulate_edit(role.file, step, 3)
-        step += 1
+        agent.simulate_bash(role.text, "214 passed", 4 + len(role.prompt) % 4)  # each agent has its own pace
+        agent.read_file(role.edit.file, 2)
     agent.end_turn("The tests pass.")
 
 
 def crash_once(agent: SimulatedAgent, role: Role) -> None:
-    """Crash soon after the user has joined. When run again, finish normally."""
+    """Crash after a moment. When run again, finish normally."""
     if (agent.folder / "crashed").exists():
         agent.simulate_bash(role.text, "48210 orders", 20)
         agent.end_turn("I imported 48,210 orders.")
         return
     agent.transcript.add_tool_call("Bash", command=role.text)
-    while not has_joined(agent.folder, USER_ADDRESS):
-        agent.show_input_box(1)
-        agent.tasks.clear()
-    agent.show_input_box(4)
+    agent.show_input_box(TURN_SECS)
     (agent.folder / "crashed").touch()
     agent.draw("\x1b[31mFATAL ERROR: out of memory\x1b[m", footer=[])
     raise SystemExit(134)
@@ -427,29 +411,33 @@ def play_role(agent: SimulatedAgent, role: Role) -> None:
     agent.begin_turn(role.prompt)
     if role.title:
         agent.transcript.add_title(role.title)
-    agent.simulate_read(role.file)
-    agent.simulate_edit(role.file, len(role.prompt))
+    agent.read_file(role.edit.file)
+    agent.make_edit(role.edit)
     agent.simulate_bash("make test", "214 passed")
+    if role.commits:
+        run_git("commit", "--all", "-m", role.prompt.removesuffix("."))
     match role.behavior:
         case "asks":
             ask_repeatedly(agent, role)
         case "works":
-            work_until_interrupted(agent, role, len(role.prompt) + 1)
+            work_until_interrupted(agent, role)
         case "crashes":
             crash_once(agent, role)
         case "finishes":
-            agent.end_turn(f"{role.text} Two sites are gone, so I linked to the archive.")
-            agent.commands.append(("send", f"@{USER_ADDRESS}", "I fixed 31 links. The list is in the commit message."))
+            agent.end_turn(f"{role.text} The guide had moved into a folder of its own.")
+            agent.commands.append(("status", "done"))
+            agent.commands.append(("send", f"@{USER_ADDRESS}", "I fixed the link to the guide, and committed that."))
         case "writes":
             agent.run_sot_tui_command("status", "blocked", role.text)
             agent.run_sot_tui_command("send", f"@{USER_ADDRESS}", f"{role.text} Only next has the new map.")
-            agent.end_turn(role.text, status="")
+            agent.end_turn(role.text)
         case "waits":
             agent.run_sot_tui_command("status", "waiting", role.text)
             agent.commands.append(("send", "@shop-box", GIFT_CARD_EXCHANGE[0]))
-            agent.end_turn("Gift cards work. I am waiting for CI.", status="")
-        case _:
-            agent.end_turn(role.text, status="idle")
+            agent.end_turn("Gift cards work. I am waiting for CI.")
+        case "rests":
+            agent.end_turn(role.text)
+            agent.commands.append(("status", "idle"))
 
 
 def main() -> None:

@@ -15,7 +15,6 @@ import pytest
 
 from sot_tui.comm import frames, inbox, lock_inspection
 from sot_tui.comm.home import CommHome
-from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until
 
@@ -47,11 +46,6 @@ class Run:
         self.comm = Path(line.removeprefix("comm home: "))
         self.folder = self.comm.parent
         self.home = CommHome(str(self.comm))
-
-    def verb(self, *words: str) -> subprocess.CompletedProcess[str]:
-        """Run a verb on the demo's comm home, as the person would from another window."""
-        environ = {**os.environ, "SOT_COMM_HOME": str(self.comm), "SOT_SELF_HOST": "box"}
-        return subprocess.run([COMMAND, *words], capture_output=True, text=True, check=False, env=environ)
 
     def processes(self) -> list[int]:
         return processes_of(self.folder)
@@ -103,30 +97,25 @@ def check_end(run: Run, number: signal.Signals) -> None:
     assert not run.folder.exists()
 
 
-def test_other_sessions_pause_until_a_dead_holders_lock_is_cleared(play: Callable[..., Run]) -> None:
-    run = play("--lock-after", "1")
-    wait_for_demo(
-        lambda: (run.folder / "stale-lock").exists() and lock_inspection.inspect_lock(run.home).provable,
-        "one has died with the lock",
-    )
-    wait_for_demo(lambda: lock_inspection.inspect_lock(run.home).age_s > 5, "it stands")
-    record = lock_inspection.inspect_lock(run.home).record
-    assert record is not None
-    assert record.name == "box"  # as its handle says, whatever this machine is called
+def test_dead_lock_comes_back_after_an_agent_has_cleared_it(play: Callable[..., Run]) -> None:
+    run = play()
+
+    def find_dead_holder():
+        lock = lock_inspection.inspect_lock(run.home)
+        return lock.record if lock.provable else None
+
+    first = until(find_dead_holder, "a process has died with the lock", DEADLINE_SECS, pause=0.2)
+    assert first.name == "box"  # as its handle says, whatever this machine is called
     line = frames.encode_frame("operator-box", "website-box", "", "hello", "2026-07-01T10:00:09Z")
     assert isinstance(inbox.append_lines(run.home, "website-box", line), inbox.MessagesAppended)
-    age = lock_inspection.inspect_lock(run.home).age_s
-    wait_for_demo(lambda: lock_inspection.inspect_lock(run.home).age_s > age + 2, "nobody clears it to read that")
-    assert lock_inspection.inspect_lock(run.home).record == record
-    cleared = run.verb("lock-clear")
-    assert (cleared.returncode, cleared.stderr) == (0, "")
-    assert cleared.stdout.startswith("cleared registry lock ")
-    wait_for_demo(lambda: b"Got it: hello" in (run.comm / "inbox/operator-box.jsonl").read_bytes(), "the others go on")
+    wait_for_demo(lambda: b"Got it: hello" in (run.comm / "inbox/operator-box.jsonl").read_bytes(), "it is answered")
+    wait_for_demo(lambda: find_dead_holder() not in {None, first}, "another process has died with the lock")
     check_end(run, signal.SIGHUP)
 
 
 def test_sessions_of_a_killed_demo_end_by_themselves(play: Callable[..., Run]) -> None:
     run = play("--lock-after", NEVER)
+    wait_for_demo((run.folder / "crashed").exists, "most agents have started")
     run.process.kill()
     # One process holds the variables of the night's tasks, for as long as those are stored.
     wait_for_demo(lambda: len(run.processes()) <= 1, "every session has ended")
@@ -206,36 +195,16 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
         assert list(Path(os.environ[name]).iterdir()) == []
 
 
-def test_the_night_of_the_demo_can_be_read_and_landed(comm_home: Path) -> None:
-    terminal = Terminal(comm_home.parent, 160, 50, f"{shlex.quote(DEMO)} --lock-after {NEVER}")
-
-    def see(*texts):
-        terminal.until(lambda: all(map(terminal.has_text, texts)), str(texts), DEADLINE_SECS)
-
+def test_quitting_while_the_agents_still_start_leaves_nothing_behind(comm_home: Path) -> None:
+    terminal = Terminal(comm_home.parent, 120, 40, shlex.quote(DEMO))
     try:
-        see("8 need you")
+        terminal.until(lambda: terminal.has_text("infra"), "the first agent", DEADLINE_SECS)
         (folder,) = folders_of(terminal.dashboard_pid())
-        terminal.press("/", *"bakery", "Enter", "g", "f")
-        see("Should I remove both?", "1 of 5")
-        terminal.press("Space")
-        see("test_half_a_cent_is_rounded_up", "2 of 5")
-        terminal.press("Space")
-        for position in (3, 4, 5):  # their order is that in which they finished
-            see(f"{position} of 5", "unittest.TestCase")
-            if not terminal.has_text("test_delivery.py"):
-                see("Messages", "Please say so")
-            terminal.press("a")
-        see("3 tasks to merge")
-        terminal.press("M")
-        see("3 land together")
-        terminal.until(lambda: terminal.has_text("Merge queue") or terminal.press("y"), "it is confirmed")
-        see("3 merged")
-        project = folder / "home/src/bakery"
-        tests = subprocess.run([sys.executable, "-m", "unittest"], cwd=project, capture_output=True, check=True)
-        assert b"Ran 6 tests" in tests.stderr
-        os.kill(terminal.dashboard_pid(), signal.SIGTERM)
-        see(OVER)
+        terminal.press("q")
+        terminal.until(lambda: terminal.has_text("ended with"), "the end", DEADLINE_SECS)
+        assert terminal.text().split() == f"{OVER} ended with 0".split()
         wait_for_demo(lambda: not processes_of(folder), "its processes are gone")
+        assert not folder.exists()
     finally:
         terminal.close()
 
