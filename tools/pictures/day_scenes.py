@@ -38,7 +38,6 @@ async def show_side_by_side(driver: DashboardDriver) -> None:
         await driver.pilot.press("plus")
     await driver.wait_for_text("2 marked:")
     driver.sample_data.clock.advance(MESSAGE_SECS)
-    await driver.wait_until(lambda: not driver.shows("2 marked:"), "the message to go")
     await driver.select_agent(make_terminal_agent_id("shop"))
     await driver.pilot.press("w")
     await driver.wait_for_text("is_valid", "by_rate")

@@ -10,6 +10,7 @@ from collections import defaultdict
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from sot_tui.base.plurals import pluralize
 from sot_tui.fleet import overview
 from sot_tui.screens import show
 from sot_tui.screens.list import entry_rows, titles, wording
@@ -115,8 +116,11 @@ class AgentRail(show.NonPaintingContainer):
         entry = self._dashboard.all_agents.entries.get(key)
         if entry is None:
             return ()
+        title = self._titles.get(key, "")
+        if entry.agent.is_user and entry.agent.mail.unseen_count:  # its name alone looks like an agent's
+            title += f": {pluralize(entry.agent.mail.unseen_count, 'message')}"
         return (
             StyledTextSpan("▌" if is_selected else " ", "bar"),
             StyledTextSpan(*wording.get_state_symbol_and_colour(entry)),
-            StyledTextSpan(f" {self._titles.get(key, '')}", entry_rows.choose_title_style(entry)),
+            StyledTextSpan(f" {title}", entry_rows.choose_title_style(entry)),
         )

@@ -149,6 +149,14 @@ async def test_grid_has_the_selected_agent_and_marked_ones_get_the_same_tiles_ea
         assert one.app.screen.shown == before == ["row:api", "row:zoo"]
 
 
+async def test_grid_does_not_explain_the_keys_for_marked_agents():
+    async with open_scene(THREE) as one:
+        await press(one, "plus", "down", "plus")
+        assert "2 marked: r writes to them" in one.screen_text()
+        await press(one, "w", "enter")
+        assert "writes to them" not in one.screen_text()
+
+
 async def test_zoom_from_the_grid_keeps_the_full_size_and_returns():
     async with open_scene(THREE) as one:
         await burst(one, f"w\ra{F12}Z")
