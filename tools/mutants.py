@@ -4,6 +4,10 @@
 a condition or shifts a bound. It then runs the quick tests that cover that line, those of its own file first, until one
 fails. Accepted survivors are listed with reasons in `docs/internals/mutants/accepted.toml`. With `--write`, each file's
 counts and survivors replace its old ones in `docs/internals/mutants/README.md`. Nothing else is changed.
+
+For code whose tests are not among `QUICK_TESTS`, name those that run in pytest's own process:
+
+    python -m tools.mutants sot_tui/engine/terminals/typist.py --tests tests/terminals/typist tests/prompts/unit
 """
 
 from __future__ import annotations
@@ -208,18 +212,18 @@ class LineCoverage(NamedTuple):
         return HANGING_SECS + HANGING_FACTOR * sum(self.durations.get(test, 9.0) for test in tests)
 
 
-def measure_line_coverage(copy: Path) -> LineCoverage:
-    """Run the quick tests once in a copy of the repository, and record which lines each executes."""
+def measure_line_coverage(copy: Path, tests: Sequence[str]) -> LineCoverage:
+    """Run the tests once in a copy of the repository, and record which lines each executes."""
     (copy / "listener.py").write_text(_COVERAGE_PLUGIN, encoding="utf-8")
     settings = "[run]\nsource = sot_tui\ndata_file = lines.db\n"
     (copy / "coverage.ini").write_text(settings, encoding="utf-8")
     arguments = ["-m", "coverage", "run", "--rcfile=coverage.ini", "-m", "pytest", "-q", "-p", "listener", "-p",
-                 "no:cacheprovider", "-p", "no:randomly", "--timeout=600", *QUICK_TESTS]  # fmt: skip
+                 "no:cacheprovider", "-p", "no:randomly", "--timeout=600", *tests]  # fmt: skip
     result = subprocess.run(
         [sys.executable, *arguments], cwd=copy, env=_build_environ(copy), capture_output=True, text=True, check=False
     )
     if result.returncode:
-        raise SystemExit(f"the quick tests fail without any mutant:\n{result.stdout[-3000:]}{result.stderr[-3000:]}")
+        raise SystemExit(f"the tests fail without any mutant:\n{result.stdout[-3000:]}{result.stderr[-3000:]}")
     data = coverage.CoverageData(str(copy / "lines.db"))
     data.read()
     lines = {str(Path(file).relative_to(copy)): data.contexts_by_lineno(file) for file in data.measured_files()}
@@ -246,11 +250,11 @@ class MutantVerdict(NamedTuple):
 class RepositoryCopy:
     """A copy of the repository that holds one mutant at a time, and the worker process that tests it."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, tests: Sequence[str]) -> None:
         self.folder = folder
         shutil.copytree(ROOT, folder, ignore=_IGNORED, dirs_exist_ok=True)
         self._mtime = int(time.time()) - 10_000_000
-        command = [sys.executable, "-m", "tools.mutant_worker", *QUICK_TESTS]
+        command = [sys.executable, "-m", "tools.mutant_worker", *tests]
         (request_read, request_write) = os.pipe()
         (answer_read, answer_write) = os.pipe()
         self._requests = os.fdopen(request_write, "w")
@@ -342,6 +346,7 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--write", action="store_true", help=f"write {REPORT_FILE.relative_to(ROOT)}")
     parser.add_argument("--line", type=int, help="only the mutants of this line")
     parser.add_argument("--again", metavar="FILE", help="only the mutants in this output of an earlier run")
+    parser.add_argument("--tests", nargs="+", default=QUICK_TESTS, metavar="PATH", help="instead of the quick tests")
     options = parser.parse_args(arguments)
     files = sorted(file for path in options.paths or DEFAULT_PATHS for file in _list_python_files(path))
     mutants = [mutant for file in files for mutant in generate_mutants(file, (ROOT / file).read_text(encoding="utf-8"))]
@@ -351,8 +356,9 @@ def main(arguments: list[str]) -> int:
         mutants = [mutant for mutant in mutants if _format_without_line_number(mutant) in _strip_line_numbers(printed)]
     accepted = _read_accepted_survivors()
     with tempfile.TemporaryDirectory(prefix="mutants-") as folder:
-        unmutated, *copies = [RepositoryCopy(Path(folder, str(number))) for number in range(1 + (os.cpu_count() or 1))]
-        line_coverage = measure_line_coverage(unmutated.folder)
+        numbers = range(1 + (os.cpu_count() or 1))
+        unmutated, *copies = [RepositoryCopy(Path(folder, str(number)), options.tests) for number in numbers]
+        line_coverage = measure_line_coverage(unmutated.folder, options.tests)
         for copy in (unmutated, *copies):
             copy.wait_until_collected()
         free = list(copies)
