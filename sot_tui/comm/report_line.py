@@ -77,6 +77,8 @@ def remove_keyword(message: str) -> str:
     if match is None:
         return message
     text = _strip_end_of_bold(_read_text(match))
+    if _VERBS[match["suffix"]] is StatusSubcommand.WAITING:  # its text, such as "for CI", is no sentence alone
+        text = f"Waiting: {text}"
     return f"{message[: match.start()]}{text}{message[match.end() :]}".strip("\n")
 
 

@@ -5,7 +5,7 @@ import pytest
 from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
-from sot_tui.comm.report_line import find_report, put_headline_first
+from sot_tui.comm.report_line import find_report, put_headline_first, remove_keyword
 from sot_tui.engine.checks.store import CheckRecord
 from sot_tui.engine.checks.tries import decide_next_try
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
@@ -75,6 +75,18 @@ def test_report_replaces_the_guess(answer, cause):
 @pytest.mark.parametrize("check", [{"state": CheckState.FAILED}, {"doubts": WorkDoubts(lost_tests=("test_tax.py",))}])
 def test_report_overrides_no_other_fact(check):
     assert read(finish_with("SITREP: all is well", check))[1].phase is Phase.NEEDS_YOU
+
+
+@pytest.mark.parametrize(
+    ("answer", "shown"),
+    [
+        ("I looked.\n\nSITREP: tax is rounded", "I looked.\n\ntax is rounded"),
+        ("I looked.\n\nSITREP-WAITING: for CI", "I looked.\n\nWaiting: for CI"),
+        ("Write `SITREP:` at the end.", "Write `SITREP:` at the end."),
+    ],
+)
+def test_answer_keeps_its_meaning_without_the_keyword(answer, shown):
+    assert remove_keyword(answer) == shown
 
 
 def test_headline_is_the_summary_and_leads_a_pull_request():

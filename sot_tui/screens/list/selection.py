@@ -170,6 +170,12 @@ class AgentSelection:
         self.lines.repaint()
         state.show_success(message or _explain_marks(len(state.dashboard.marked)))
 
+    def hide_explanation_of_marks(self) -> None:
+        """Clear the status line if it lists the keys for marked agents. Any other message stays."""
+        dashboard = self._machine_state.dashboard
+        if dashboard.last_outcome and dashboard.last_outcome.message == _explain_marks(len(dashboard.marked)):
+            dashboard.last_outcome = None
+
     def clear_filter_or_marks(self) -> None:
         if self.filter.display:
             self.filter.clear()

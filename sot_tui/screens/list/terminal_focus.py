@@ -244,8 +244,7 @@ class TerminalFocusController:
         from sot_tui.screens.terminals.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
         self.focus_list()
-        if self._machine_state.dashboard.marked:
-            self._machine_state.dashboard.last_outcome = None  # it explains keys that a tile would send to its agent
+        self._selection.hide_explanation_of_marks()  # a tile would send the keys that it names to its agent
         self._screen.app.push_screen(TerminalGridScreen(self._machine_state, self, self._selection.identity, previous))
 
     def enter_from_grid(self, agent: str, shown: Sequence[str], *, full_screen: bool) -> None:

@@ -157,6 +157,14 @@ async def test_grid_does_not_explain_the_keys_for_marked_agents():
         assert "writes to them" not in one.screen_text()
 
 
+async def test_grid_of_marked_agents_keeps_an_error_on_the_status_line():
+    async with open_scene(THREE) as one:
+        await press(one, "plus")
+        one.app.machine_state.show_error("The prompt was not sent")
+        await press(one, "w")
+        assert "The prompt was not sent" in one.screen_text()
+
+
 async def test_zoom_from_the_grid_keeps_the_full_size_and_returns():
     async with open_scene(THREE) as one:
         await burst(one, f"w\ra{F12}Z")
