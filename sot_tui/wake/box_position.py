@@ -20,7 +20,7 @@ MORE_LINES = re.compile(r"[↑↓] \d+ more")
 """The note in a border that some lines are scrolled out of view, such as `↑ 3 more`."""
 _BORDER = re.compile(r"─+(?: \S.* ─+)?|[╻╹]?(?:▄+|▀+)")
 """The top or bottom edge of an input box, such as `────`, `── title ──` or `╹▀▀▀`."""
-_FRAME_EDGE = re.compile(r" *(?P<corner>[╭┌┏╔╰└┗╚])?[─━═]+(?: \S.* [─━═]+)?[╮┐┓╗╯┘┛╝]?")
+_FRAME_EDGE = re.compile(r"(?P<indent> *)(?P<corner>[╭┌┏╔╰└┗╚])?[─━═]+(?: (?P<label>\S.*) [─━═]+)?[╮┐┓╗╯┘┛╝]?")
 """An edge that may have corners, and need not be as wide as the screen."""
 _SIDES = "│┃║"
 _BAR = "┃"
@@ -128,8 +128,7 @@ def _find_framed_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox |
     top = max((row for row in edges if row < cursor), default=None)
     if top is None:
         return None
-    width = len(lines[top])
-    bottom = min((row for row in edges if row > cursor and len(lines[row]) == width), default=None)
+    bottom = min((row for row in edges if row > cursor and _is_opposite_edge(edges[row], edges[top])), default=None)
     first = next((row for row in range(top + 1, cursor + 1) if lines[row].strip(f" {_SIDES}")), None)
     if bottom is None or first is None:
         return None
@@ -138,7 +137,16 @@ def _find_framed_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox |
         return box
     if box is None and screen.cursor_visible and first < cursor == bottom - 1:
         box = InputBox(top + 1, cursor, 0, screen.columns, is_scrolled=True)
-    return box._replace(right=width - 1) if box else None
+    return box._replace(right=len(lines[top]) - 1) if box else None
+
+
+def _is_opposite_edge(edge: re.Match[str], top: re.Match[str]) -> bool:
+    """Return whether an edge is as wide as the top one. A rule that was typed into the box is not."""
+    if edge.end() == top.end():
+        return True
+    # An agent may count a symbol in the edge's label, such as ⏸, as two columns, and draw that edge shorter.
+    is_aligned = edge["indent"] == top["indent"]
+    return bool(edge["label"]) and is_aligned and edge.end() == top.end() - 1
 
 
 def _find_borderless_box(screen: ScreenSnapshot, style: InputBoxStyle) -> InputBox | None:
