@@ -143,6 +143,8 @@ class TerminalStateTracker:
             del self._runs[row_id]
         if self._rows.has_finished_startup_checks:
             self.turns.forget_all_terminals_except({row.id for row in rows} | self._rows.hidden_ids)
+        for row in rows:
+            self.turns.forget_exit_command(row)
         return tuple(
             self._build_terminal_state(row)._replace(
                 interrupted_at=self.turns.get_interrupted_turn_start(row) or None,

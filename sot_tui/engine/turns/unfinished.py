@@ -13,6 +13,7 @@ from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, SETTING_UP, WORKING
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
+from sot_tui.engine.terminals.capsule.run_folder import CLEAN_EXIT
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase
 
 if TYPE_CHECKING:
@@ -20,6 +21,9 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
+
+_EXIT_COMMAND_SECS = 3.0
+"""How long an agent may take to quit after a command such as `/exit`."""
 
 _Turns = dict[str, tuple[str, float]]
 """For each terminal, a run and a time."""
@@ -64,6 +68,14 @@ class UnfinishedTurnStore:
         if state == WORKING and not in_this_run:
             self._update({**self._turns, row.id: (row.run, self._home.clock.now())}, self._unseen)
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
+            self._update(_without(self._turns, row.id), self._unseen)
+
+    def forget_exit_command(self, row: Row) -> None:
+        """Forget a turn that was only the command to quit. Claude Code reports that it works while it runs `/exit`."""
+        if row.ended != CLEAN_EXIT or not self.is_in_turn(row):
+            return
+        _, started_at = self._turns[row.id]
+        if row.ended_at - started_at < _EXIT_COMMAND_SECS:
             self._update(_without(self._turns, row.id), self._unseen)
 
     def carry_over_unseen_turn(self, row: Row, report: StatusReport) -> StatusReport:

@@ -38,6 +38,8 @@ RUN_ID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 """A run id is a version 7 UUID, so folder names sort by age."""
 PAUSE_SECS = 10.0
 """How long recording pauses after a write error."""
+CLEAN_EXIT = "it exited with 0"
+"""The `exit_description` of an agent that has quit without an error, and that we did not ask to."""
 
 _SEGMENT_BYTES = RUN_LIMIT_BYTES // 2 - (1 << 19)
 """The size at which a recording file is rotated. The margin fits one fully escaped read of agent output."""

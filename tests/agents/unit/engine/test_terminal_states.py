@@ -13,6 +13,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.commands import EngineUnavailable
 from sot_tui.engine.terminals import row_manager, services
+from sot_tui.engine.terminals.capsule.run_folder import CLEAN_EXIT
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
@@ -139,6 +140,21 @@ async def test_turn_counts_as_cut_off_if_its_agent_is_killed_or_restarted(scene,
     await terminal.connect(run="2", phase=TerminalPhase.READY)
     await terminal.tell("idle")
     assert terminal.shown.interrupted_at
+
+
+@pytest.mark.parametrize(
+    ("secs", "ending", "is_cut_off"),
+    [(0.5, CLEAN_EXIT, False), (60, CLEAN_EXIT, True), (0.5, "it exited with 1", True)],
+)
+async def test_command_that_quits_an_agent_is_no_turn(scene, monkeypatch, secs, ending, is_cut_off):
+    terminal = await track(scene, monkeypatch)
+    await terminal.tell("working")
+    terminal.rows = [replace(ROW, phase=TerminalPhase.ENDED, ended=ending, ended_at=scene.home.clock.now() + secs)]
+    terminal.publish()
+    assert bool(terminal.shown.interrupted_at) == is_cut_off
+    await terminal.connect(run="2", phase=TerminalPhase.READY, ended="", ended_at=0.0)
+    await terminal.tell("idle")
+    assert bool(terminal.shown.interrupted_at) == is_cut_off
 
 
 async def test_report_from_the_previous_run_does_not_hide_a_cut_off_turn(scene, monkeypatch):
