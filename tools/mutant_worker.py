@@ -54,6 +54,7 @@ class MutantTestLoop:
         root = str(session.config.rootpath / "sot_tui")
         originals = {file: Path(file).read_bytes() for file in _list_loaded_files(root)}
         functions: dict[str, list[FunctionType]] = {}
+        gc.unfreeze()  # tests/conftest.py has frozen the loaded functions, which hides them from `get_objects`
         for obj in gc.get_objects():
             if isinstance(obj, FunctionType) and obj.__code__.co_filename in originals:
                 functions.setdefault(obj.__code__.co_filename, []).append(obj)
