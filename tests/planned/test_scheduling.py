@@ -15,14 +15,17 @@ from sot_tui.engine.planned.time_limits import TimeLimits
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from sot_tui.fleet.lifecycle.first_starts import FirstStarts
+from sot_tui.fleet.lifecycle.phases import Phase
+from sot_tui.fleet.lifecycle.records import StartedTask
+from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, AT, IN_TURN, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING, StoredTask
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 from tests.support.simulated_engine import simulation
@@ -227,3 +230,26 @@ def test_machine_is_kept_awake_only_for_a_task_that_can_start_without_the_user(h
 async def test_first_task_of_a_list_starts_alone(engine):
     await engine.store(make_fleet("+ Done"), StoredTask(make_task("a")), StoredTask(make_task("b")))
     assert await engine.schedule() == [(STARTING, "starting"), (WAITING, "once the first has started")]
+
+
+@pytest.mark.parametrize(
+    ("stages", "must_wait"), [([STARTING], True), ([RUNNING], False), ([STARTING, RUNNING], False)]
+)
+def test_others_wait_only_until_one_task_of_their_list_has_started(stages, must_wait):
+    started = [StoredTask(make_task(f"t{number}"), stage) for number, stage in enumerate(stages)]
+    assert FirstStarts(Fleet(), started).must_wait(make_task("next")) is must_wait
+
+
+def test_others_wait_while_the_first_agent_has_yet_to_take_its_task():
+    first = StoredTask(make_task("tax"), RUNNING, row=ROW)
+    fleet = make_fleet("* Working")._replace(
+        started_tasks={AGENT: StartedTask("task:tax", prompt_id="p1")},
+        queues={AGENT: PromptQueue((QueuedPrompt("p1", "Round tax"),))},
+    )
+    assert FirstStarts(fleet, [first]).must_wait(make_task("next"))
+
+
+@pytest.mark.parametrize(("held_since", "phase"), [(None, Phase.PLANNED), (NOW, Phase.NEEDS_YOU)])
+def test_task_that_only_the_user_can_free_needs_them(held_since, phase):
+    fleet = Fleet(planned_tasks={"task:a": make_task("a", held_since=held_since)})
+    assert get_task_status(fleet, get_roster(fleet).find("task:a"), NOW).phase is phase

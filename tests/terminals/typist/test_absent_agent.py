@@ -49,7 +49,8 @@ async def begin_text(terminal):
 
 
 @pytest.mark.parametrize("mode", ["lines", "raw"])
-async def test_agent_finds_nothing_of_ours_when_its_editor_closes(terminal, mode):
+async def test_agent_finds_nothing_of_ours_when_its_editor_closes(terminal, mode, monkeypatch):
+    monkeypatch.setattr(typist, "READ_SECS", 3600)  # after a shortcut, only the short wait counts
     await open_editor(terminal, mode)
     await eventually(lambda: is_refused_as_not_reading(terminal))
     assert not (await terminal.rows.screens.read_screen(terminal.id)).queued
