@@ -149,6 +149,8 @@ class AgentListScreen(BaseScreen[None]):
             self.set_widget_text(f"{name}-banner", text)
         self.selection.handle_unreported_cursor_move()
         self.selection.show_entries_matching_filter()
+        if recipient := self.prompt_bar.take_returned_recipient():  # or its box would stand below another's pane
+            self.selection.move_cursor_quietly(recipient.identity)
         self._refresh_terminal_pane()
 
     def refresh_from_agent_snapshot(self) -> None:

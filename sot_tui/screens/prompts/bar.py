@@ -56,6 +56,7 @@ class PromptBoxWithQueueSummary(Vertical):
         self._changed = changed
         self._queue_line = show.ClickableText(self._open_prompt_queue_dialog, id="queue-line")
         self._box: PromptBox | None = None
+        self._is_recipient_away = False
 
     def compose(self) -> ComposeResult:
         """Add only the queue summary. The prompt box is mounted on first use."""
@@ -76,6 +77,13 @@ class PromptBoxWithQueueSummary(Vertical):
         if draft is None or len(draft.recipients) != 1:
             return None
         return find_recipient_entry(self._machine_state, draft.recipients[0])
+
+    def take_returned_recipient(self) -> AgentListEntry | None:
+        """Return the open prompt's agent, once, when it is back in the list after a restart."""
+        line = self.recipient_entry
+        was_away = self._is_recipient_away
+        self._is_recipient_away = line is None and self.draft_being_edited is not None
+        return line if was_away else None
 
     async def open(self, draft: Draft) -> None:
         if self._box is None:

@@ -56,6 +56,20 @@ async def test_draft_reaches_its_agent_after_a_restart_or_clear(change):
         assert [(sent.to, sent.text) for sent in one.engine.commands_of_type(SendPrompt)] == [(ADDRESS, "go on")]
 
 
+async def test_agent_that_returns_while_its_prompt_is_open_is_selected_again():
+    async with open_scene({}) as one:
+        await show(one, FIRST, SECOND)
+        one.nav.select(make_conversation_key(FIRST))
+        await press(one, "r", *"go on")
+        await show(one, SECOND)
+        await one.until(lambda: "it has left the list" in one.screen_text())
+        await show(one, SECOND, joined={ADDRESS: FIRST._replace(pid=5000)})
+        await one.until(lambda: "it has left the list" not in one.screen_text())
+        assert one.lines.selected_key == ADDRESS
+        await press(one, "!")
+        assert one.nav.prompt_bar.draft_being_edited.text == "go on!"
+
+
 async def test_prompt_box_says_on_opening_that_the_agent_predates_setup():
     async with open_scene({}, (50, 20)) as one:
         await show(one, FIRST)
