@@ -42,6 +42,7 @@ _KEY = re.compile(r"\x1b[\[O][0-?]*[@-~]|.", re.DOTALL)
 _PASTE_START = "\x1b[200~"
 _PASTE_END = "\x1b[201~"
 _NEW_MAIL_NOTICE = "[sot-comm] you have mail"
+_AROUND_AN_ANSWER = re.compile(r"^\[answer [^]]*\] | \(You asked: .*\)$")
 _MAIL = re.compile(r"^\[[^]]*\] \[([^]:]*):[^]]*\] ", re.MULTILINE)
 _QUOTE = re.compile(r"^(@\S+ .*:\n)?>.*", re.MULTILINE)
 
@@ -169,6 +170,7 @@ class SimulatedAgent:
         _, *parts = _MAIL.split(result.stdout)
         for sender, text in zip(parts[::2], parts[1::2], strict=True):
             unquoted = " ".join(_QUOTE.sub("", text).split())
+            unquoted = _AROUND_AN_ANSWER.sub("", unquoted)
             before_code, _, _ = unquoted.partition(" ```")
             self.log_step(f"Message from @{sender}", f"└ {before_code}")
             self.has_read_mail = True
@@ -185,6 +187,7 @@ class SimulatedAgent:
             if reply == GIFT_CARD_EXCHANGE[-1]:
                 self.make_edit(GIFT_CARD_CORRECTION)
                 run_git("commit", "--all", "-m", "Take the coupon off before the gift card")
+            time.sleep(1)  # a message's time has whole seconds, so a quicker reply could be shown before its question
             self.commands.append(("send", f"@{sender}", reply))
 
     def show_input_box(self, seconds: float, *, working: bool = True) -> None:
@@ -428,9 +431,9 @@ def play_role(agent: SimulatedAgent, role: Role) -> None:
             agent.commands.append(("status", "done"))
             agent.commands.append(("send", f"@{USER_ADDRESS}", "I fixed the link to the guide, and committed that."))
         case "writes":
-            agent.run_sot_tui_command("status", "blocked", role.text)
-            agent.run_sot_tui_command("send", f"@{USER_ADDRESS}", f"{role.text} Only next has the new map.")
-            agent.end_turn(role.text)
+            choices = ("--choice", "main", "--choice", "next")
+            agent.run_sot_tui_command("ask", f"@{USER_ADDRESS}", f"{role.text} Only next has the new map.", *choices)
+            agent.end_turn("I have asked you which branch to release.")
         case "waits":
             agent.run_sot_tui_command("status", "waiting", role.text)
             agent.commands.append(("send", "@shop-box", GIFT_CARD_EXCHANGE[0]))

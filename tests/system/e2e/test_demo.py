@@ -175,9 +175,9 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
         # A question that has only just appeared takes no key.
         terminal.until(lambda: terminal.has_text("Not run, as you asked") or terminal.press("3"), "it is answered")
         select("mobile")
-        see("Press r to write your answer")
-        terminal.press("r", *"next", "C-s")
-        see("└ next", "3 messages")
+        see("Answer in your own words")
+        terminal.until(lambda: not terminal.has_text("Answer in your own words") or terminal.press("2"), "an answer")
+        see("└ next")
         for name in ("website", "parser"):  # one is idle, and one works until a prompt is queued
             select(name)
             terminal.press("r", *"one", "C-j", *name, "Enter")

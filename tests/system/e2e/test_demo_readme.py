@@ -61,13 +61,16 @@ class Reader:
     def read_and_reply_to_mail(self):
         self.select("mobile", "Release main or next?")
         self.terminal.press("m")
-        self.see("conversations", "Only next has the new map", "You are right", "Coupons now expire")
+        self.see("conversations", "You are right", "Coupons now expire")
         self.terminal.click("You, Next release")
-        self.see("to Next release")
+        self.see("to Next release", "Only next has the new map")
+        # A question that has only just appeared takes no key.
+        self.terminal.until(lambda: self.terminal.has_text("You answer") or self.terminal.press("2"), "it is answered")
+        self.see("Got it: next")
         self.terminal.press("r")
         self.see("^s send")
-        self.terminal.press(*"next", "C-s")
-        self.see("Got it: next")
+        self.terminal.press(*"today", "C-s")
+        self.see("Got it: today")
         self.leave("^s send")
         self.leave("conversations")
 
