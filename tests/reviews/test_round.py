@@ -403,7 +403,7 @@ async def test_rejected_task_is_promised_no_landing():
     scene = Morning(one="+ Done", two="+ Done")
     scene.change_check("one", has_base_moved=True)
     async with open_round(scene, (200, 40)) as opened:
-        await wait_for_texts(opened, "Its landing checks it again")
+        await wait_for_texts(opened, "It is checked again when you merge")
         await press(opened, "x", "escape")
         opened.nav.select("row:shop-wt-one")
         await wait_for_texts(opened, "rejected", "reopen")

@@ -12,7 +12,17 @@ from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.fleet.planned.agents import name_agent
-from sot_tui.fleet.planned.values import CHECK, MACHINE, MODE, REFUSAL, SERVER_LACKS, SETUP, TRUST, PlanWarning
+from sot_tui.fleet.planned.values import (
+    CHECK,
+    MACHINE,
+    MODE,
+    NEEDS_OPEN_DASHBOARD,
+    REFUSAL,
+    SERVER_LACKS,
+    SETUP,
+    TRUST,
+    PlanWarning,
+)
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.setup import services
@@ -90,18 +100,20 @@ def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
     elif asked.proposed.setup != asked.current.setup or asked.proposed.copy != asked.current.copy:
         yield PlanWarning(SETUP, "The worktrees will lack the project's dependencies or ignored files")
     if not asked.is_check_approved:
-        yield PlanWarning(CHECK, "The check is not approved, so nothing is tested and no follower starts")
+        yield PlanWarning(
+            CHECK, "The check is not approved, so nothing is tested, and no task that waits for another starts"
+        )
     elif asked.current.check and not asked.is_teardown_approved:
         yield PlanWarning(CHECK, "The teardown command is not approved, so every check is refused")
     elif not asked.current.check:
         yield PlanWarning(
-            CHECK, "The project has no check, so nothing is tested, and a follower starts after any finished turn"
+            CHECK, "The project has no check, so nothing is tested, and any finished turn counts as a success"
         )
 
 
 def _examine_machine(core: EngineCore) -> Iterator[PlanWarning]:
     if core.options.has_window and core.settings.config.get_str("on_leave") == "never":
-        yield PlanWarning(MACHINE, 'Nothing starts once you quit, as on_leave is "never"', "Keep the dashboard open")
+        yield PlanWarning(MACHINE, NEEDS_OPEN_DASHBOARD, "Keep the dashboard open")
     with suppress(SotError):  # this system has no service manager
         file = services.build_service_file(core.environ, "sotd")
         status = services.inspect_service_file(core.home.disk, file)

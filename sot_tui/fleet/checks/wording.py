@@ -57,7 +57,7 @@ def _list_notes(check: WorkCheck, task: TaskStatus | None, *, is_held: bool = Fa
             notes.append(("search cut short", f"Not searched, since {search.reason}: {', '.join(search.unreached)}"))
     is_rejected = task is not None and task.cause is Cause.REJECTED
     if check.has_base_moved and not is_rejected:
-        notes.append((f"{check.base} has moved", f"Its landing checks it again, on the newer {check.base}"))
+        notes.append((f"{check.base} has moved", f"It is checked again when you merge it into {check.base}"))
     return notes
 
 

@@ -120,6 +120,9 @@ class PlanWarning(NamedTuple):
         return self.topic == TRIAL and bool(self.remedy)
 
 
+NEEDS_OPEN_DASHBOARD = 'Nothing starts once you quit, as on_leave is "never"'
+"""The `problem` of a plan that no background service will run."""
+
 TRUST = "trust"
 MODE = "mode"
 SANDBOX = "sandbox"

@@ -314,7 +314,7 @@ class MessagesScreen(BaseScreen[None]):
                 not (self.pane.reply.display or self.pane.shows_own_broadcasts),
                 "There is nobody here to reply to",
             ),
-            "answer": (self.pane.question is None, "No question for you is in sight"),
+            "answer": (self.pane.question is None, "No question with choices for you is in sight"),
             "pane_right": (self.pane.view.has_focus, "There is nothing further right"),
             "messages": (not self._agent, "Go back and select an agent first"),
             "threads": (self._lists_everything, "These are all conversations"),

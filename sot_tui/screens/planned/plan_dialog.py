@@ -593,8 +593,8 @@ class PlanDialog(YesNoDialog[str | Unplanned]):
             return
         count = len(plan.tasks)
         where = f" on {self.request.machine}" if self.request.machine else ""
-        message = (
-            f"Planned {count} tasks{where}. They need no open dashboard" if count > 1 else f"Planned the task{where}"
-        )
+        message = f"Planned {count} tasks{where}" if count > 1 else f"Planned the task{where}"
+        if count > 1 and all(warning.problem != topics.NEEDS_OPEN_DASHBOARD for warning in self._warnings):
+            message += ". They need no open dashboard"
         machine_state.show_success(message)
         self.dismiss(prefix_key_with_machine(self.request.machine, plan.tasks[0].id))

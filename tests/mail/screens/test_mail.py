@@ -83,7 +83,7 @@ async def test_fate_is_shown_only_while_a_message_is_unread_or_unanswered(comm_h
         )
         assert "bob owes an answer" in opened.widget_text("#thread-title")
         await opened.pilot.press("1")
-        assert opened.widget_text("#message") == "No question for you is in sight"
+        assert opened.widget_text("#message") == "No question with choices for you is in sight"
         mark_all_read(home, "bob")
         (comm_home / "state").mkdir(exist_ok=True)
         (comm_home / "state" / "answered-bob.txt").write_text("answer 0123abcd\n")
