@@ -82,7 +82,9 @@ class Machine:
         return getattr(answer, "payload", {})
 
     def run_engine_command(self, name, **fields):
-        return self.ask("tui.do", command=name, fields=fields)["outcome"]
+        reply = self.ask("tui.do", command=name, fields=fields)
+        assert "outcome" in reply, reply
+        return reply["outcome"]
 
     def list_json(self):
         return json.loads(self.run("list", "--json"))

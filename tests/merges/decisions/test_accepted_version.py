@@ -7,6 +7,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.base.disk import Disk
+from sot_tui.work import checkout
+from sot_tui.work.decisions import guard
 from tests.merges.decisions.people import list_files, read_phases, start_chain
 from tests.merges.queue_driver import enqueue, states, wait_for_batch
 from tests.support.polling import until
@@ -127,3 +130,12 @@ def test_task_that_repairs_a_failing_main_lands_with_the_harmless_ones(project, 
 
     assert (list_files(project), project.git("show", "main:state")) == (["docs", "state"], "sound\n")
     assert "wt/bad: The check failed" in output
+
+
+@pytest.mark.parametrize(("landing", "is_refused"), [(["a"], False), (["a", "scratch.txt"], True)])
+def test_late_file_stops_a_landing_only_if_it_is_to_land(project, user, landing, is_refused):
+    project.agent("a")
+    user.accept("a")
+    project.write(project.tree("a"), {"scratch.txt": "x\n"})
+    clearance = guard.read_clearance(Disk(), checkout.find_checkout(str(project.tree("a"))), "main", landing)
+    assert (clearance.is_accepted, bool(clearance.late_change)) == (not is_refused, is_refused)

@@ -282,3 +282,23 @@ async def test_task_left_out_of_a_request_goes_on_from_its_rival_and_joins_that_
         await see(opened, "(y)")
         await opened.pilot.press("y")
         await opened.until(lambda: project.git("show", f"origin/{colleague.branch}:rates") == "a\nb\n")
+
+
+@pytest.mark.parametrize("working", ["a", "b"])
+def test_no_task_is_moved_while_an_agent_of_the_chain_works(project, user, working):
+    start_siblings(project, "ab")
+    project.register_agent(working, state="working")
+    before = project.git("for-each-ref", "refs/heads")
+    assert "has not finished its turn" in user.go_on("b", "a")["fault"]
+    assert project.git("for-each-ref", "refs/heads") == before
+
+
+@pytest.mark.parametrize("unfit", ["a", "b", "c"])
+def test_no_task_is_moved_while_one_of_the_chain_is_in_the_middle_of_a_merge(project, user, unfit):
+    start_chain(project, "ab")
+    start_siblings(project, "c")
+    project.save(project.work, {"news": "x\n"})
+    project.git("merge", "--no-commit", "--no-ff", "main", at=project.tree(unfit))
+    before = project.git("for-each-ref", "refs/heads")
+    assert f"wt/{unfit} has to finish" in user.go_on("c", "b")["fault"]
+    assert project.git("for-each-ref", "refs/heads") == before

@@ -116,3 +116,20 @@ def test_change_that_does_not_apply_goes_to_its_agent_with_a_command_that_works(
     subprocess.run(f"{command}; git rm -q b; GIT_EDITOR=true git rebase --continue", shell=True, cwd=folder, check=True)
     project.merge("a", "@c", "--commit")
     assert list_files(project) == ["a", "c"]
+
+
+def test_task_below_a_follower_is_not_moved_while_its_agent_works(project, user):
+    start_chain(project, "abc")
+    user.reject("a")
+    project.register_agent("b", state="working")
+    before = project.tip("wt/b")
+    assert "has not finished its turn" in user.unblock("c")["fault"]
+    assert project.tip("wt/b") == before
+
+
+def test_rejection_holds_for_changed_files_until_a_daemon_has_seen_them(project, machine, user):
+    project.agent("a")
+    user.reject("a")
+    machine.stop()
+    project.save(project.tree("a"), {"late": "x\n"})
+    assert "wt/a was rejected" in project.merge("a", code=1)
