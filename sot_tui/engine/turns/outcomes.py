@@ -1,4 +1,4 @@
-"""Gives an outcome to each turn of an agent that shows only whether it is busy, and whose log we cannot read."""
+"""Gives an outcome to each turn of a defined agent, whose log we cannot read."""
 
 from __future__ import annotations
 
@@ -31,6 +31,7 @@ class TurnOutcomes:
         self.was_prompted = is_in_turn
         """These two are as in `RowSnapshot`."""
         self._signal = NO_REPORT
+        self._done_at: float | None = None
         self._busy_report = NO_REPORT
         self._idle_report: StatusReport | None = None
 
@@ -52,7 +53,17 @@ class TurnOutcomes:
         return idle
 
     def observe_signal(self, signal: StatusReport, now: float) -> None:
-        """Take the state that the definition's patterns give."""
+        """Take the state that the agent reports, or that the definition's patterns give."""
+        if signal.state != DONE:
+            self._follow_signal(signal, now)
+            return
+        # "Done" says only that a turn has ended. Its report, and whether it just read mail, are found as for "idle".
+        if signal.since != self._done_at and not self._is_in_turn:  # a quick turn may never show as working
+            self._follow_signal(signal._replace(state=WORKING), now)
+        self._done_at = signal.since
+        self._follow_signal(signal._replace(state=IDLE), now)
+
+    def _follow_signal(self, signal: StatusReport, now: float) -> None:
         self._signal = signal
         if signal.state == WORKING and (not self._is_in_turn or self.woken_at):
             self._is_in_turn = True
@@ -62,7 +73,7 @@ class TurnOutcomes:
                 self.finished_at = None
                 self.answer_end = ""
                 self.was_prompted = True
-        if signal.state in {DONE, ERROR}:  # it gives the outcome itself
+        if signal.state == ERROR:  # it gives the outcome itself
             self._is_in_turn = False
         if not self._is_idle:
             self._busy_report = signal
