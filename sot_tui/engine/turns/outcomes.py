@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.report import DONE, ERROR, IDLE, NO_REPORT, SETTING_UP, WORKING
+from sot_tui.agents.report import DONE, ERROR, IDLE, NO_REPORT, REPORT, SETTING_UP, WORKING
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import is_within
 
@@ -31,7 +31,9 @@ class TurnOutcomes:
         self.was_prompted = is_in_turn
         """These two are as in `RowSnapshot`."""
         self._signal = NO_REPORT
-        self._done_at: float | None = None
+        self._ended_at: float | None = None
+        """When the agent last reported that a turn was done or had failed."""
+        self._reported_error: StatusReport | None = None
         self._busy_report = NO_REPORT
         self._idle_report: StatusReport | None = None
 
@@ -54,13 +56,15 @@ class TurnOutcomes:
 
     def observe_signal(self, signal: StatusReport, now: float) -> None:
         """Take the state that the agent reports, or that the definition's patterns give."""
-        if signal.state != DONE:
+        has_bare_error = signal.state == ERROR and signal.source == REPORT and not signal.kind
+        self._reported_error = signal if has_bare_error else None
+        if signal.state != DONE and not has_bare_error:
             self._follow_signal(signal, now)
             return
-        # "Done" says only that a turn has ended. Its report, and whether it just read mail, are found as for "idle".
-        if signal.since != self._done_at and not self._is_in_turn:  # a quick turn may never show as working
+        # Only the screen shows the turn's report, or whether its error will pass. So it is read as after "idle".
+        if signal.since != self._ended_at and not self._is_in_turn:  # a quick turn may never show as working
             self._follow_signal(signal._replace(state=WORKING), now)
-        self._done_at = signal.since
+        self._ended_at = signal.since
         self._follow_signal(signal._replace(state=IDLE), now)
 
     def _follow_signal(self, signal: StatusReport, now: float) -> None:
@@ -84,6 +88,8 @@ class TurnOutcomes:
         signal = self._signal
         if is_within(now, signal.since, DRAW_SECS):
             return
+        if self._reported_error and not (early_ending and early_ending.state == ERROR):
+            early_ending = self._reported_error
         has_report = endings.get_headline(answer_end) is not None
         if not early_ending and (self._is_in_turn or has_report):  # without a turn, other text may be a greeting
             self.answer_end = endings.keep_report(self.answer_end, answer_end)

@@ -1,8 +1,8 @@
-"""A defined agent's turn has the same outcome, whether it ends by reporting "done" or "idle"."""
+"""A defined agent's turn has the same outcome, whether the agent reports how it ended or only becomes idle."""
 
 import pytest
 
-from sot_tui.agents.report import DONE, IDLE, REPORT, WORKING, StatusReport
+from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, WORKING, StatusReport
 from sot_tui.engine.turns.outcomes import TurnOutcomes
 
 either_ending = pytest.mark.parametrize("ending", [IDLE, DONE])
@@ -39,3 +39,19 @@ def test_turn_that_never_showed_as_working_counts_once(outcomes):
     outcomes.observe_signal(StatusReport(DONE, source=REPORT, since=100), 200)
     assert outcomes.report.state == IDLE
     assert play_turn(outcomes, [DONE], at=300).state == DONE
+
+
+@pytest.mark.parametrize(
+    ("shown", "expected"),
+    [
+        (StatusReport(ERROR, "API Error: 529", kind="passing"), ("API Error: 529", "passing")),
+        (StatusReport(IDLE, kind="interrupted"), ("Request failed", "")),
+        (None, ("Request failed", "")),
+    ],
+)
+def test_reported_error_takes_its_cause_from_the_screen(outcomes, shown, expected):
+    outcomes.observe_signal(StatusReport(ERROR, "Request failed", REPORT, 100), 100)
+    outcomes.observe_screen(shown, "", 101)
+    report = outcomes.report
+    assert (report.state, report.summary, report.kind) == (ERROR, *expected)
+    assert play_turn(outcomes, [WORKING, IDLE], at=200).state == DONE
