@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(1500)]
 WAIT_SECS = 240
 ASKING_MODES = {"claude": ["--permission-mode", "default"], "qwen": ["--approval-mode", "default"]}
 NEVER_ASKS = {"pi"}
-RETRIES_FOR_EVER = {"gemini"}
+RETRIES_FOR_LONG = {"gemini", "qwen"}
 
 
 class Day:
@@ -128,7 +128,7 @@ class Day:
     def overload(self):
         self.api.outage = OVERLOADED
         self.prompt("weigh the melons")
-        if self.agent in RETRIES_FOR_EVER:
+        if self.agent in RETRIES_FOR_LONG:
             self.wait(lambda: len(self.api.prompts(OVERLOADED)) > 1)
         else:
             self.row.wait_for_state("error", "retry 1 of 8", needs_you=None)
