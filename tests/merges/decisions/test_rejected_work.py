@@ -133,3 +133,18 @@ def test_rejection_holds_for_changed_files_until_a_daemon_has_seen_them(project,
     machine.stop()
     project.save(project.tree("a"), {"late": "x\n"})
     assert "wt/a was rejected" in project.merge("a", code=1)
+
+
+def test_move_saves_the_staged_version_of_a_file_that_was_edited_again(project, user):
+    start_chain(project, "ab")
+    folder = project.tree("b")
+    project.write(folder, {"b": "staged\n"})
+    project.git("add", "b", at=folder)
+    project.write(folder, {"b": "edited\n"})
+    user.reject("a")
+
+    assert user.unblock("b")["good"]
+
+    assert (folder / "b").read_text() == "edited\n"
+    saved = project.git("for-each-ref", "--format=%(refname)", "refs/sot-tui").split()
+    assert "staged\n" in {project.git("show", f"{ref}:b") for ref in saved if "b" in list_files(project, ref)}

@@ -69,7 +69,9 @@ def wait_until_both_arrived(day, prompt):
 
     day.wait(lambda: day.has_heard(prompt) and is_mail_announced())
     day.wait(lambda: day.row.line()["state"] in {"idle", "done"})
-    fused = [line for text in day.api.prompts() for line in text.splitlines() if "crate" in line and WAKE_LINE in line]
+    lines = [line for text in day.api.prompts() for line in text.splitlines()]
+    # In a request of its own, Qwen Code lists all prompts so far on one line of JSON.
+    fused = [line for line in lines if "crate" in line and WAKE_LINE in line and not line.startswith('[{"id":')]
     assert not fused
     assert not day.has_heard(DRAFT)
 
