@@ -143,7 +143,7 @@ def test_move_saves_the_staged_version_of_a_file_that_was_edited_again(project, 
     project.write(folder, {"b": "edited\n"})
     user.reject("a")
 
-    assert user.unblock("b")["good"]
+    assert user.unblock("b")["sentence"].startswith("Moved")
 
     assert (folder / "b").read_text() == "edited\n"
     saved = project.git("for-each-ref", "--format=%(refname)", "refs/sot-tui").split()
