@@ -17,12 +17,12 @@ if TYPE_CHECKING:
 
 TESTED = {
     "claude": "2.1.358",
-    "codex": "0.177.3",
+    "codex": "0.177.4",
     "gemini": "0.72.0",
     "copilot": "1.0.102",
     "opencode": "2.2.5",
-    "pi": "1.11.0",
-    "qwen": "0.24.4",
+    "pi": "1.12.0",
+    "qwen": "0.35.1",
 }
 """The versions with which the live tests last passed. Each key is also the name of the agent's program."""
 
