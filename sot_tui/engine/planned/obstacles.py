@@ -107,7 +107,7 @@ def _examine_project(task: PlannedTask) -> Iterator[PlanWarning]:
         yield PlanWarning(CHECK, "The teardown command is not approved, so every check is refused")
     elif not asked.current.check:
         yield PlanWarning(
-            CHECK, "The project has no check, so nothing is tested, and any finished turn counts as a success"
+            CHECK, "The project has no check, so nothing is tested, even before another task builds on it"
         )
 
 

@@ -56,9 +56,9 @@ class TurnOutcomes:
 
     def observe_signal(self, signal: StatusReport, now: float) -> None:
         """Take the state that the agent reports, or that the definition's patterns give."""
-        has_bare_error = signal.state == ERROR and signal.source == REPORT and not signal.kind
-        self._reported_error = signal if has_bare_error else None
-        if signal.state != DONE and not has_bare_error:
+        is_reported_end = signal.source == REPORT and signal.state in {DONE, ERROR} and not signal.kind
+        self._reported_error = signal if is_reported_end and signal.state == ERROR else None
+        if not is_reported_end:
             self._follow_signal(signal, now)
             return
         # Only the screen shows the turn's report, or whether its error will pass. So it is read as after "idle".
@@ -77,7 +77,7 @@ class TurnOutcomes:
                 self.finished_at = None
                 self.answer_end = ""
                 self.was_prompted = True
-        if signal.state == ERROR:  # it gives the outcome itself
+        if signal.state in {DONE, ERROR}:  # it gives the outcome itself
             self._is_in_turn = False
         if not self._is_idle:
             self._busy_report = signal

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, WORKING, StatusReport
+from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT, SCREEN, WORKING, StatusReport
 from sot_tui.engine.turns.outcomes import TurnOutcomes
 
 either_ending = pytest.mark.parametrize("ending", [IDLE, DONE])
@@ -55,3 +55,8 @@ def test_reported_error_takes_its_cause_from_the_screen(outcomes, shown, expecte
     report = outcomes.report
     assert (report.state, report.summary, report.kind) == (ERROR, *expected)
     assert play_turn(outcomes, [WORKING, IDLE], at=200).state == DONE
+
+
+def test_done_pattern_of_a_definition_gives_the_outcome_at_once(outcomes):
+    outcomes.observe_signal(StatusReport(DONE, source=SCREEN, since=100), 100)
+    assert (outcomes.report.state, outcomes.needs_screen) == (DONE, False)
