@@ -86,6 +86,18 @@ def test_landing_that_is_noticed_before_it_records_itself_counts_once(project, m
     assert [record.outcome.value for record in others] == (["open"] if leaves_a_file else [])
 
 
+def test_recording_writes_nothing_that_would_obstruct_the_removal_of_the_worktree(project, tmp_path):
+    folder = finish_task(project, "a")
+    git_folder = project.work / ".git/worktrees" / folder.name
+    before = set(os.listdir(git_folder))
+    # Git runs the filter while the recording is under way.
+    listing = tmp_path / "listing"
+    project.git("config", "filter.listing.clean", f"ls '{git_folder}' >> '{listing}'; cat")
+    project.write(folder, {".gitattributes": "a filter=listing\n", "a": "edited\n"})
+    end_turn(project, "a")
+    assert set(listing.read_text().split()) == before
+
+
 @pytest.mark.guard
 def test_task_whose_uncommitted_files_were_not_merged_has_not_landed(project):
     folder = finish_task(project, "a", commits=True)

@@ -90,7 +90,7 @@ def commit_files(
     The git hooks in `installed_hooks` run even if the worktree itself does not have them.
     """
     save_partly_staged_files(tree)
-    with _stage_in_temporary_index(tree.path, names) as index:
+    with _stage_in_temporary_index(tree.path, names, holds_hooks=True) as index:
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
         argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
@@ -154,13 +154,17 @@ def reset_index(top: str, commit: str, names: Collection[str], index: str = "") 
 
 
 @contextmanager
-def _stage_in_temporary_index(top: str, names: Sequence[str]) -> Iterator[str]:
-    """Yield the path of a copy of the index in which exactly the files `names` are staged, as they are on disk."""
+def _stage_in_temporary_index(top: str, names: Sequence[str], *, holds_hooks: bool = False) -> Iterator[str]:
+    """Yield the path of a copy of the index in which exactly the files `names` are staged, as they are on disk.
+
+    With `holds_hooks`, it lies in git's folder, because the system's temporary folder may forbid running programs.
+    Otherwise it stays out of there: `git worktree remove` fails if we write to the folder that it is deleting.
+    """
     import shutil  # noqa: PLC0415  (slow to import)
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
     git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
-    with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder) as folder:
+    with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder if holds_hooks else None) as folder:
         index = f"{folder}/index"
         shutil.copy2(f"{git_folder}/index", index)
         env = {"GIT_INDEX_FILE": index}
