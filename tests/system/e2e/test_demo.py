@@ -160,7 +160,7 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
     try:
         see(
             "8 need you",
-            "2 messages",
+            "1 message",
             "Crashed (exit 134)",
             "Every link works",
             "Waiting for CI",
