@@ -53,6 +53,7 @@ def collect_warnings(
 ) -> dict[str, FormatWarning]:
     """Return a warning for each agent whose screen or log is not understood, by its id."""
     warnings = {}
+    causes_by_kind: dict[str, list[str]] = {}  # finding them searches PATH, and one update can affect every agent
     for agent in agents:
         definition = definitions.get(agent.kind)
         if definition is None:
@@ -68,7 +69,9 @@ def collect_warnings(
         if doubts.lacks_log and versions.is_untested(definition, environ):
             sentences.append("sot-tui finds no log of its task that it understands.")
         if sentences:
-            sentences += _name_likely_causes(definition, environ)
+            if agent.kind not in causes_by_kind:
+                causes_by_kind[agent.kind] = _name_likely_causes(definition, environ)
+            sentences += causes_by_kind[agent.kind]
             warnings[agent.id] = FormatWarning(" ".join(sentences), is_about_log=has_unknown_log)
     return warnings
 

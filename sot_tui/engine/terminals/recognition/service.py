@@ -83,8 +83,8 @@ class FormatWatcher:
         if run not in self._checks or self._checks[run].definition != definition:
             self._checks[run] = ScreenCheck(definition)
         check = self._checks[run]
-        if check.is_understood:
-            return None
+        if not check.is_due(agent, self._core.home.clock.now()):
+            return check.problem
         snapshot = await rows.screens.read_screen(row.id)
         if isinstance(snapshot, TerminalRequestRefused) or snapshot.phase != "ready":
             return None
