@@ -76,15 +76,14 @@ def _list_overlapping_pairs(paths: Mapping[str, _ChangedPaths]) -> list[tuple[st
     return sorted(pairs)
 
 
-def _list_chain(top: str, by_top: Mapping[str, GitSnapshot]) -> list[str]:
-    """Return a checkout and those of the tasks that it builds on, the nearest first."""
-    tasks = {snapshot.work_tree.branch: other for other, snapshot in by_top.items() if snapshot.work_tree.base}
-    chain = [top]
-    while True:
-        below = tasks.get(by_top[chain[-1]].work_tree.base)
-        if below is None or below in chain:
-            return chain
-        chain.append(below)
+def _list_chains(by_top: Mapping[str, GitSnapshot]) -> dict[str, list[str]]:
+    """Return for each checkout a list of it and the tasks that it builds on, the nearest first."""
+    tasks = {snapshot.work_tree.branch: top for top, snapshot in by_top.items() if snapshot.work_tree.base}
+    chains = {top: [top] for top in by_top}
+    for chain in chains.values():
+        while (below := tasks.get(by_top[chain[-1]].work_tree.base)) is not None and below not in chain:
+            chain.append(below)
+    return chains
 
 
 def _get_merge_target_branch(snapshot: GitSnapshot) -> str:
@@ -138,7 +137,7 @@ class ConflictForecaster:
                     result = merger.merge_with_base(snapshot, paths[top])
                     with_base[top] = result.paths
                     record_conflict(top, snapshot.base, result, is_base=True)
-            chains = {top: _list_chain(top, by_top) for top in by_top}
+            chains = _list_chains(by_top)
             between: dict[frozenset[str], _TrialMergeConflicts] = {}
             pairs = [pair for pair in _list_overlapping_pairs(paths) if _can_meet(pair, chains, by_top, busy)]
             for top, other_top in pairs:

@@ -80,11 +80,15 @@ class WorkKeeper:
 
     def update(self, fleet: Fleet, agents: Sequence[AgentView], tasks: TaskFileContents) -> dict[str, MissingFolder]:
         """Record what is due, and return the tasks whose worktrees are gone, by their agents' folders."""
-        self._places = {agent.work_folder: self._find_place(agent) for agent in agents}
+        folders = [agent.work_folder for agent in agents]
+        self._places = {
+            folder: self._places.get(folder) or self._find_place(agent)
+            for agent, folder in zip(agents, folders, strict=True)
+        }
         self._looked_after = {agent.id: self._looked_after.get(agent.id, 0.0) for agent in agents}
         by_place: dict[_Place, list[AgentView]] = {}
-        for agent in agents:
-            if place := self._places[agent.work_folder]:
+        for agent, folder in zip(agents, folders, strict=True):
+            if place := self._places[folder]:
                 by_place.setdefault(place, []).append(agent)
         tops = {place.top for place in by_place}
         self._stamps = {top: stamp for top, stamp in self._stamps.items() if top in tops}
@@ -93,8 +97,9 @@ class WorkKeeper:
         planned = {stored.task.id: stored for stored in (*tasks.finished, *tasks.tasks)} if by_place else {}
         missing: dict[str, MissingFolder] = {}
         presence = {top: _is_present(top) for top in tops}
+        repositories = set(filter(os.path.isdir, {place.common for place in by_place}))
         for place, workers in by_place.items():
-            if not os.path.isdir(place.common):
+            if place.common not in repositories:
                 self.errors[place.top] = _describe_missing_repository(place.common)
             elif presence[place.top]:
                 self._record_if_due(fleet, place, workers, planned)
@@ -104,10 +109,11 @@ class WorkKeeper:
         return missing
 
     def _find_place(self, agent: AgentView) -> _Place | None:
+        """Look for the worktree of an agent that has none so far, once in each turn."""
         folder = agent.work_folder
         turn = get_turn(agent, self._clock.now()).mark.stamp
-        if self._places.get(folder) or (folder in self._places and self._looked_after.get(agent.id) == turn):
-            return self._places[folder]
+        if folder in self._places and self._looked_after.get(agent.id) == turn:
+            return None
         self._looked_after[agent.id] = turn
         common = find_repository_without_git(folder)
         top = find_checkout_above(folder) if common else ""
@@ -146,17 +152,17 @@ class WorkKeeper:
         ends = [get_turn(worker, now).mark.stamp for worker in workers if not _is_working(worker, now)]
         if not (ends and (any(ends) or agent.check or agent.decision)) or (stored and stored.trial):
             return
-        label = _describe_task(agent, stored)._replace(finished_at=max(ends) or None)
         git = fleet.git.get(agent.work_folder)
         is_merged = bool(git and git.is_merged) or bool(agent.check and agent.check.is_merged)
         head = git.head if git else None
-        stamp = (max(ends), label.checked_commit, label.is_rejected, is_merged, head)
+        stamp = (max(ends), _get_checked_commit(agent), _is_rejected(agent), is_merged, head)
         earlier = self._stamps.get(place.top)
         failures, tried_at = self._failures.get(place.top, (0, 0.0))
         is_retry_due = 0 < failures < _FAILURES_BEFORE_REPORT or (failures and now > tried_at + RETRY_SECS)
         if stamp == earlier and not is_retry_due:
             return
         self._stamps[place.top] = stamp
+        label = _describe_task(agent, stored)._replace(finished_at=max(ends) or None)
         try:
             if not _is_recorded(place, label, head, is_merged=is_merged):
                 recording.record_work(place.top, label)
@@ -209,15 +215,24 @@ def _is_working(agent: AgentView, now: float) -> bool:
     return agent.status(now).reported is State.WORKING or agent.is_setting_up
 
 
+def _is_rejected(agent: AgentView) -> bool:
+    decision = agent.decision
+    return bool(decision and decision.rejected_version and decision.rejected_version == decision.version)
+
+
+def _get_checked_commit(agent: AgentView) -> str | None:
+    check = agent.check
+    if check is None or check.state is CheckState.NO_CHANGES:
+        return None
+    return check.commit or None
+
+
 def _describe_task(agent: AgentView, stored: StoredTask | None) -> TaskLabel:
     label = label_planned_task(stored) if stored else TaskLabel(agent.task_id)
-    decision = agent.decision
-    check = agent.check
-    has_checked_work = check is not None and check.state is not CheckState.NO_CHANGES
     return label._replace(
         title=label.title or labels.build_agent_label_from_unique_name(agent, "", "").title,
-        is_rejected=bool(decision and decision.rejected_version and decision.rejected_version == decision.version),
-        checked_commit=(check.commit or None) if check and has_checked_work else None,
+        is_rejected=_is_rejected(agent),
+        checked_commit=_get_checked_commit(agent),
         cost=read_cost(agent),
     )
 

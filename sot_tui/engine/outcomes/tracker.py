@@ -87,8 +87,9 @@ class OutcomeTracker:
 
     async def _listen_to_turns(self) -> None:
         with self._core.turns.listen(Turn.STIRRED, Turn.ENDED) as events:
-            while await events.get():
-                self._changed.set()
+            while event := await events.get():
+                if _may_have_task(event.agent):
+                    self._changed.set()
 
     def _list_agents(self) -> list[AgentView]:
         return [agent for agent in get_roster(self._core.fleet) if _may_have_task(agent) and has_local_work(agent)]
