@@ -5,7 +5,7 @@ Rich caches escape codes in a style, and Textual's strips draw from the same att
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from textual._styles_cache import StylesCache
 from textual.events import Paste
@@ -31,9 +31,6 @@ T = TypeVar("T")
 class PatchedScreen(Screen[T]):
     """A screen with a header that subclasses need not compose. It skips needless styling, layout and rendering."""
 
-    USES_FOCUS_WITHIN: ClassVar[bool] = True
-    """Whether a style rule for this screen has `:focus-within`. Textual cannot tell it from another screen's rule."""
-
     def __init__(self) -> None:
         super().__init__()
         self._compositor = CroppingCompositor()
@@ -48,10 +45,6 @@ class PatchedScreen(Screen[T]):
             self.add_class(*self._get_breakpoint_classes(cells, steps or []), update=False)
         widgets.insert(0, self.create_header())
         super()._extend_compose(widgets)
-
-    def _update_focus_styles(self, focused: Widget | None = None, blurred: Widget | None = None) -> None:
-        if self.USES_FOCUS_WITHIN:
-            super()._update_focus_styles(focused, blurred)
 
     def should_postpone_frame(self) -> bool:
         """Return whether the next frame would be out of date at once. It is asked again for each frame that is due."""

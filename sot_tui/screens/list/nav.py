@@ -56,7 +56,6 @@ class AgentListScreen(BaseScreen[None]):
     KEY_CONTEXT = KeyContext.AGENTS
     HIDES_UNAVAILABLE_KEYS = True
     BLANK = True
-    USES_FOCUS_WITHIN = False
     AUTO_FOCUS = "#fleet"
 
     def __init__(self, machine_state: MachineState, connections: MachineConnections | None) -> None:

@@ -60,7 +60,6 @@ class TerminalGridScreen(BaseScreen[None]):
     KEY_CONTEXT = KeyContext.WALL
     HIDES_UNAVAILABLE_KEYS = True
     BLANK = True
-    USES_FOCUS_WITHIN = False
     TILE_COUNT = MAX_TILES
     DEFAULT_CSS = """
     TerminalGridScreen #tiles { layout: grid; }

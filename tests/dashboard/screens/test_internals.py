@@ -33,8 +33,7 @@ PRIVATE_NAMES = {
     ),
     "textual.message_pump:MessagePump": "_message_queue _task",
     "textual.screen:Screen": (
-        "_compositor _dirty_widgets _extend_compose _get_breakpoint_classes _on_timer_update _screen_resized "
-        "_update_focus_styles"
+        "_compositor _dirty_widgets _extend_compose _get_breakpoint_classes _on_timer_update _screen_resized"
     ),
     "textual.timer:Timer": "_skip",
     "textual.widget:Widget": "_box_model_cache _repaint_required _styles_cache",
@@ -101,3 +100,14 @@ def test_modules_outside_the_package_use_nothing_private():
 def test_libraries_whose_internals_we_use_are_pinned_exactly():
     required = tomllib.loads((PACKAGE.parent / "pyproject.toml").read_text())["project"]["dependencies"]
     assert set(LIBRARIES) <= {requirement.partition("==")[0] for requirement in required}
+
+
+def test_rules_with_focus_within_end_in_an_id_or_a_class():
+    """Textual restyles everything in a widget that such a rule may match, on any screen, whenever the focus moves."""
+    sheets = [*PACKAGE.glob("screens/**/*.tcss"), *PACKAGE.glob("screens/**/*.py")]
+    rules = [
+        rule for sheet in sheets for rule in re.findall(r"^(.*:focus-within.*?) *\{", sheet.read_text(), re.MULTILINE)
+    ]
+    last_parts = [selector.split()[-1] for rule in rules for selector in rule.split(",")]
+    assert last_parts
+    assert [part for part in last_parts if not part.startswith(("#", "."))] == []
