@@ -18,6 +18,7 @@ from functools import partial
 from itertools import count, cycle
 from typing import TYPE_CHECKING
 
+from bench.idle import wait_until_no_child_ends
 from bench.shared.fleets import IDLE, SimulatedAgents, add_working_agents
 from bench.shared.measure import Figure
 from sot_tui.base import json_values
@@ -51,6 +52,9 @@ _START_SECS = 20.0
 def figures(folder: Path) -> Iterator[Figure]:
     for tasks in (20, 200):
         fleet = _create_tasks(folder / str(tasks), tasks)
+        with fleet.open_dashboard(_SIZE) as pane:  # after a real night, each task's work is recorded already
+            pane.wait_for(r"\d+ to review")
+            wait_until_no_child_ends(pane, _SETTLE_SECS)
         opening = partial(_time_opening, fleet, tasks)
         yield Figure(f"f at startup to a complete round, {tasks} tasks", opening, None, 1, "", rounds=3)
         with fleet.open_dashboard(_SIZE) as pane:
