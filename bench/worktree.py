@@ -1,7 +1,7 @@
 """From `Ctrl+S` in the form to a ready worktree, beside `git worktree add` and the same set-up by hand.
 
 The project has 1,000 files and a `.env`, and its set-up creates a venv. The worktree is ready when the chosen program
-starts in it. The target is 1.1 times the peer plus half a second, so the figure subtracts that half second.
+starts in it. The target is 1.1 times the steps by hand, plus half a second.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 _SETUPS = {"an empty venv": "python3 -m venv --without-pip .venv", "a venv with pip": "python3 -m venv .venv"}
-_ALLOWANCE_SECS = 0.5
+_ALLOWANCE_SECS = 0.45
+"""Added to the peer, so that the target's factor makes it half a second."""
 _numbers = count()
 
 
@@ -33,8 +34,9 @@ def figures(folder: Path) -> Iterator[Figure]:
         project = _Project(machine)
         for label, command in _SETUPS.items():
             project.set_up_with(command)
-            name = f"Ctrl+S to a worktree with {label}, less {_ALLOWANCE_SECS} s"
-            yield Figure(name, project.start_from_form, project.start_by_hand, 1, "<= 1.1", rounds=5, peer="by hand")
+            name = f"Ctrl+S to a worktree with {label}"
+            peer = f"by hand, plus {_ALLOWANCE_SECS} s"
+            yield Figure(name, project.start_from_form, project.start_by_hand, 1, "<= 1.1", rounds=5, peer=peer)
 
 
 class _Project:
@@ -52,6 +54,7 @@ class _Project:
         agent.chmod(0o755)
         self._dashboard = machine.start_in_tmux("sot-tui")
         self._dashboard.wait_for_text("m messages")
+        until(lambda: machine.ask("ping"))  # the first frame comes before the engine listens
         self._setup = ""
 
     def set_up_with(self, command: str) -> None:
@@ -72,14 +75,14 @@ class _Project:
         began = time.time()
         self._dashboard.type("\x13")
         until(self._ready.exists, self._dashboard.text)
-        return float(self._ready.stat().st_mtime - began - _ALLOWANCE_SECS)
+        return float(self._ready.stat().st_mtime - began)
 
     def start_by_hand(self) -> float:
         time.sleep(SETTLE_SECS)
         began = time.time()
         path = f"../by-hand-{next(_numbers)}"
         self._run(f"git worktree add -q {path} && cp .env {path} && cd {path} && {self._setup}")
-        return time.time() - began
+        return time.time() - began + _ALLOWANCE_SECS
 
     def _run(self, command: str) -> None:
         subprocess.run(["/bin/sh", "-c", command], cwd=self._machine.project, check=True)
