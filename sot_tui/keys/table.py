@@ -340,7 +340,7 @@ _ACTIONS = (
         "target",
         ("B",),
         "go on from",
-        "Let this task go on from the work of others, so that they land together.",
+        "Let this task go on from others' work, to land together.",
         writes=True,
         gives_way=True,
     ),
@@ -384,7 +384,7 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Merge the accepted tasks, or else commit or merge this one. Asks first.",
+        "Merge accepted tasks, or commit or merge this one. Asks first.",
         writes=True,
     ),
     UserAction(
