@@ -18,6 +18,7 @@ COMPILE = $(BIN)/python -m pytest --collect-only $(if $(filter test,$@),$(QUICK)
 HALF := tests/protocol tests/system tests/terminals tests/notify
 PRECOMPILE = test -f $(VENV)/.compiled-$@ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; touch $(VENV)/.compiled-$@; }
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
+DECLARATIONS = $$($(BIN)/python -m tests.support.suites)
 # With SKIP=test, `test-all` and `check` leave out the tests that `make test` runs.
 SKIPS_TEST := $(filter test,$(SKIP))
 
@@ -79,7 +80,7 @@ hunt-nights: $(STAMP)
 fast: $(STAMP) ## run the unit and protocol tests (under a minute)
 	$(BIN)/python -m pytest -n $$(( $(WORKERS) / 2 )) --dist worksteal -q tests/*/unit tests/protocol/contract
 
-check: $(STAMP) ## check lint, format, types, portability, import layers and cycles, slow imports, protocol coverage, dependencies
+check: $(STAMP) ## check lint, format, types, portability, imports, protocol coverage, dependencies and declarations
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy --platform linux
@@ -87,9 +88,9 @@ check: $(STAMP) ## check lint, format, types, portability, import layers and cyc
 	$(BIN)/python tools/platform_paths.py
 	$(BIN)/lint-imports
 	$(BIN)/python tools/import_cycles.py
-	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q tests/system/test_imports.py)
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
+	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q -n 2 --dist worksteal $(DECLARATIONS))
 
 bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (about forty minutes)
 	-@$(BIN)/python tools/live.py --pinned --install-only

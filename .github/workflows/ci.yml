@@ -65,8 +65,10 @@ jobs:
           "$RUNNER_TEMP/installed/bin/sot-tui" doctor --self-test
       - name: Check
         if: ${{ !cancelled() }}
-        run: make check PYTHON="$PYTHON"
+        run: make check SKIP=test PYTHON="$PYTHON"
       - name: Test what differs on macOS
         # Much of the remaining suite inspects Linux itself, through /proc, strace and namespaces.
         if: ${{ !cancelled() }}
-        run: .venv/bin/python -m pytest tests/system/macos/test_desktop.py tests/system/macos/test_disk_names.py tests/system/macos/test_self_test.py
+        run: >
+          .venv/bin/python -m pytest tests/system/test_imports.py
+          tests/system/macos/test_desktop.py tests/system/macos/test_disk_names.py tests/system/macos/test_self_test.py

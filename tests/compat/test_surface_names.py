@@ -5,8 +5,6 @@ import subprocess
 from collections import defaultdict
 from pathlib import Path
 
-import pytest
-
 import sot_tui
 from sot_tui import cli
 from sot_tui.base.options import parse_options_from_usage
@@ -14,7 +12,6 @@ from sot_tui.keys import keymap, settings, table
 from tests.compat.surface import find_lost_facts_since, observe_settings
 
 
-@pytest.mark.slow
 def test_help_of_each_command_still_lists_its_flags(machine):
     """The parser reads its options from the help, so this is what each command accepts."""
     helps = {verb: machine.run(verb, "--help") for verb in cli.VERBS}

@@ -97,7 +97,6 @@ def breaks(released, current):
 
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
-@pytest.mark.slow
 def test_protocol_differs_from_each_release_only_by_additions(release):
     assert breaks(json.loads(release.read_text()), protocol()) == []
 

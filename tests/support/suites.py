@@ -1,5 +1,9 @@
-"""Divides the tests into the suites `quick`, `slow` and `hunt`, as `suites.toml` says."""
+"""Divides the tests into the suites `quick`, `slow` and `hunt`, as `suites.toml` says.
 
+As a program, it prints the tests of declarations for `make check`.
+"""
+
+import sys
 import tomllib
 from pathlib import Path
 
@@ -8,6 +12,7 @@ _TABLE = tomllib.loads((ROOT / "tests/suites.toml").read_text(encoding="utf-8"))
 ENTRIES = {entry: suite for suite in ("quick", "slow", "hunt") for entry in _TABLE[suite]}
 """The suite of each listed folder, file or test."""
 ENTRIES.update(dict.fromkeys(_TABLE["journeys"].values(), "quick"))
+ENTRIES.update(dict.fromkeys(_TABLE["declarations"], "quick"))
 
 
 def choose_suite(test_id, markers, entries=ENTRIES):
@@ -36,3 +41,7 @@ def has_only_slow_tests(path):
     suites = {suite for entry, suite in ENTRIES.items() if entry.startswith(f"{name}::")}
     suites.add(choose_suite(name, set()))
     return "quick" not in suites and "mark.guard" not in path.read_text(encoding="utf-8")
+
+
+if __name__ == "__main__":
+    sys.stdout.write(" ".join(sorted(_TABLE["declarations"])))

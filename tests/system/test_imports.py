@@ -108,7 +108,6 @@ def test_capsule_imports_nothing_of_the_engine_or_the_screens() -> None:
 
 
 @pytest.mark.parametrize("verb", _verbs())
-@pytest.mark.slow
 def test_verb_run_through_the_entry_point_loads_no_heavy_modules(verb: str, comm_home: Path) -> None:
     """The door, the verb, and what both import while they work; without arguments, which is how most are called."""
     code = "import sys; sys.path.insert(0, sys.argv.pop(1)); from sot_tui.cli import main; sys.exit(main())"

@@ -96,7 +96,6 @@ def test_text_fields_keep_their_own_key_when_a_letter_is_bound_for_all_screens(l
     ]
 
 
-@pytest.mark.slow
 def test_new_key_of_every_rebound_action_maps_to_its_default(load):
     for action in TABLE:
         keys = [f"alt+{digit}" for digit in range(len(action.keys) if action.takes_key else 1)]

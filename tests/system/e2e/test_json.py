@@ -294,6 +294,7 @@ def test_doctor_is_brief_if_all_is_well(joined: CliSandbox) -> None:
     assert levels(joined) == {}
 
 
+@pytest.mark.local_disk
 def test_doctor_lists_the_unused_parts_of_an_empty_home_only_in_json(box: CliSandbox) -> None:
     assert levels(box) == {"comm home": ("warn", "sot-tui join")}
     listed = {finding["what"] for finding in asked(box, "doctor")["findings"]}
@@ -539,6 +540,7 @@ def test_doctors_fix_repairs_each_state_of_the_scripts(joined: CliSandbox) -> No
     heal(joined, "scripts")
 
 
+@pytest.mark.local_disk
 def test_info_gives_every_path_and_value_with_its_source(joined: CliSandbox) -> None:
     joined.env |= {"COMM_LIVE_SECS": "60", "SOT_LOCK_WAIT_SECS": "never", "VISUAL": "emacs -nw"}
     folder = Path(os.environ["XDG_CONFIG_HOME"], "sot")

@@ -45,7 +45,6 @@ def test_every_command_has_a_handler_once_the_engine_is_loaded():
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-@pytest.mark.slow
 def test_refused_command_gives_the_reason_in_its_own_result_type_or_an_error(name):
     command = example(COMMANDS[name])
     for report in (command.build_refusal, command.build_failure):
@@ -96,7 +95,6 @@ def test_second_handler_for_a_command_is_an_error():
         command_handler(SetAwayMode)(print)
 
 
-@pytest.mark.slow
 def test_client_knows_every_command_without_importing_the_handlers():
     code = (
         "import sys; from sot_tui.engine import client; from sot_tui.engine.window import socket_client; "

@@ -36,7 +36,6 @@ WRITING |= {"agent formats"}
 WRITING |= {"turn numbers", "task records", "tasks' mail", "priority", "proposals"}
 
 
-@pytest.mark.slow
 def test_engine_imports_every_module_that_registers_something():
     listing = "import sys, sot_tui.engine.service; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", listing], capture_output=True, text=True, check=True).stdout.split()
