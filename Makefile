@@ -19,6 +19,8 @@ HALF := tests/protocol tests/system tests/terminals tests/notify
 PRECOMPILE = test -f $(VENV)/.compiled-$@ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; touch $(VENV)/.compiled-$@; }
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
 DECLARATIONS = $$($(BIN)/python -m tests.support.suites)
+# In `check`, `test` and `test-all`, ARGS goes to pytest. A test that runs make must not inherit it.
+unexport ARGS
 # With SKIP=test, `test-all` and `check` leave out the tests that `make test` runs.
 SKIPS_TEST := $(filter test,$(SKIP))
 
@@ -59,11 +61,11 @@ demo: $(STAMP) ## open the dashboard with simulated agents, in a separate folder
 
 test: $(STAMP) ## run the quick tests, with one journey for each everyday task (under five minutes on two cores)
 	@$(PRECOMPILE)
-	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 5 / 6 )) --dist worksteal $(QUICK)
+	$(BIN)/python -m pytest -n $$(( $(WORKERS) * 5 / 6 )) --dist worksteal $(QUICK) $(ARGS)
 
 test-all: $(STAMP) ## run the quick and the slow tests (SKIP=test: only those that `make test` leaves out)
 	@$(PRECOMPILE)
-	$(PYTEST) --durations 20 -m "$(if $(SKIPS_TEST),slow and )not hunt and not torture and not live"
+	$(PYTEST) --durations 20 -m "$(if $(SKIPS_TEST),slow and )not hunt and not torture and not live" $(ARGS)
 
 hunt: ## look for rare faults, with the newest agents and dependencies (hours), or one PART=tests|live|nights
 	$(MAKE) --always-make --keep-going VENV=$(VENV)/newest PIP_OPTIONS="--upgrade --upgrade-strategy eager" \
@@ -90,7 +92,7 @@ check: $(STAMP) ## check lint, format, types, portability, imports, protocol cov
 	$(BIN)/python tools/import_cycles.py
 	$(BIN)/python tools/clauses.py
 	$(BIN)/deptry .
-	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q -n 2 --dist worksteal $(DECLARATIONS))
+	$(if $(SKIPS_TEST),,$(BIN)/python -m pytest -q -n 2 --dist worksteal $(DECLARATIONS) $(ARGS))
 
 bench: $(STAMP) ## run the benchmarks and write docs/internals/benchmarks.md (about forty minutes)
 	-@$(BIN)/python tools/live.py --pinned --install-only

@@ -20,6 +20,7 @@ from hypothesis import HealthCheck, settings
 
 from sot_tui.agents import poll_command
 from tests.support import host
+from tests.support.failure_limit import share_failure_count
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.programs import describe_missing_programs, require_program
 from tests.support.suites import choose_suite, has_only_slow_tests
@@ -52,6 +53,10 @@ signal.pthread_sigmask(signal.SIG_SETMASK, ())  # blocked signals are passed on 
 
 _GC_THRESHOLDS = (3_000_000, 2, 2)
 gc.set_threshold(*_GC_THRESHOLDS)
+
+
+def pytest_configure(config):
+    share_failure_count(config)
 
 
 def pytest_ignore_collect(collection_path, config):

@@ -1,9 +1,12 @@
-"""The tests keep the user's settings and agents out, and say which programs they lack."""
+"""The tests keep the user's settings and agents out, say which programs they lack, and can stop early."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
+
+import pytest
 
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.suites import ROOT
@@ -21,12 +24,18 @@ def test_marked(): pass
 @pytest.mark.parametrize("name", ["absent-a", "absent-b"])
 def test_called(name): require_program(name)
 """
+FAILING_TESTS = """
+import pytest
+
+@pytest.mark.parametrize("number", range(2000))
+def test_only_the_first_three_fail(number): assert number >= 3
+"""
 
 
-def run_sample_tests(folder, **variables):
-    (folder / "test_sample.py").write_text(SAMPLE_TESTS)
+def run_sample_tests(folder, *options, source=SAMPLE_TESTS, **variables):
+    (folder / "test_sample.py").write_text(source)
     environ = {"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", **variables}
-    command = [sys.executable, "-m", "pytest", "-p", "tests.conftest"]
+    command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", *options]
     return subprocess.run(command, cwd=folder, env=environ, capture_output=True, text=True, check=False)
 
 
@@ -43,6 +52,15 @@ def test_missing_program_is_a_failure_in_ci(tmp_path):
     assert result.returncode == 1
     assert "absent-b is missing, and CI must install it" in result.stdout
     assert "skipped" not in result.stdout
+
+
+@pytest.mark.slow
+def test_worker_without_a_failure_also_stops_at_the_limit(tmp_path):
+    options = ("-p", "xdist.plugin", "-n", "2", "--dist", "worksteal", "--maxfail", "3")
+    result = run_sample_tests(tmp_path, *options, source=FAILING_TESTS)
+    totals = re.search(r"3 failed(?:, (\d+) passed)?", result.stdout)
+    assert totals, result.stdout
+    assert int(totals[1] or 0) < 1000  # the second worker's share
 
 
 def test_agent_is_hidden_but_the_other_programs_of_its_folder_are_not(tmp_path):
