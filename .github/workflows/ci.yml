@@ -26,6 +26,13 @@ jobs:
       - uses: ./.github/actions/prepare
       - name: Check and test
         run: sudo env "PATH=$PATH" "PYTHON=$PYTHON" .ci/run
+      - name: Keep each test's result and duration
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: test-reports
+          path: build/reports/
+          overwrite: true # when the job is run again
       - name: Self-test
         run: sudo .venv/bin/sot-tui doctor --self-test
 
