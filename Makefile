@@ -12,9 +12,11 @@ PIP_OPTIONS := --constraint $(CONSTRAINTS)
 # Tests start thousands of processes, so keep the bytecode cache on.
 WORKERS ?= $(shell echo $$(( $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) * 3 )))
 unexport PYTHONDONTWRITEBYTECODE
-# In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
+# tests/conftest.py knows these expressions by their first words, and skips the files that they cannot match.
 QUICK := -m "not slow and not torture and not live"
-COMPILE = $(BIN)/python -m pytest --collect-only $(if $(filter test,$@),$(QUICK)) > /dev/null
+ALL = -m "$(if $(SKIPS_TEST),slow and )not hunt and not torture and not live"
+# In a fresh clone, compile the tests once (two halves in parallel) instead of in every worker.
+COMPILE = $(BIN)/python -m pytest --collect-only $(if $(filter test,$@),$(QUICK),$(ALL)) > /dev/null
 HALF := tests/protocol tests/system tests/terminals tests/notify
 PRECOMPILE = test -f $(VENV)/.compiled-$@ || { $(COMPILE) $(HALF) & $(COMPILE) $(HALF:%=--ignore=%); wait; touch $(VENV)/.compiled-$@; }
 PYTEST = $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
@@ -65,7 +67,7 @@ test: $(STAMP) ## run the quick tests, with one journey for each everyday task (
 
 test-all: $(STAMP) ## run the quick and the slow tests (SKIP=test: only those that `make test` leaves out)
 	@$(PRECOMPILE)
-	$(PYTEST) --durations 20 -m "$(if $(SKIPS_TEST),slow and )not hunt and not torture and not live" $(ARGS)
+	$(PYTEST) --durations 20 $(ALL) $(ARGS)
 
 hunt: ## look for rare faults, with the newest agents and dependencies (hours), or one PART=tests|live|nights
 	$(MAKE) --always-make --keep-going VENV=$(VENV)/newest PIP_OPTIONS="--upgrade --upgrade-strategy eager" \

@@ -23,7 +23,7 @@ from tests.support import host
 from tests.support.failure_limit import share_failure_count
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.programs import describe_missing_programs, require_program
-from tests.support.suites import choose_suite, has_only_slow_tests
+from tests.support.suites import choose_suite, has_only_slow_tests, may_have_slow_tests
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -60,9 +60,13 @@ def pytest_configure(config):
 
 
 def pytest_ignore_collect(collection_path, config):
-    """Save each worker of `make test` the seconds that it would spend on importing slow tests."""
-    if config.option.markexpr.startswith("not slow and") and collection_path.match("test_*.py"):
+    """Save each worker the time and memory that it would spend on importing the tests of another suite."""
+    if not collection_path.match("test_*.py"):
+        return None
+    if config.option.markexpr.startswith("not slow and"):
         return has_only_slow_tests(collection_path) or None
+    if config.option.markexpr.startswith("slow and not hunt"):
+        return None if may_have_slow_tests(collection_path) else True
     return None
 
 
@@ -72,6 +76,15 @@ def pytest_itemcollected(item):
         item.add_marker("slow")
     if suite == "hunt":
         item.add_marker("hunt")
+    _require_stage_for(item)
+
+
+def _require_stage_for(item):
+    """Refuse a slow test in a file that the slow stage skips. The quick stage imports such a file, and so fails."""
+    markers = {marker.name for marker in item.iter_markers()}
+    is_in_slow_stage = "slow" in markers and markers.isdisjoint({"hunt", "torture", "live"})
+    if is_in_slow_stage and not may_have_slow_tests(item.path):
+        raise pytest.UsageError(f"the gate would not run {item.nodeid}; add its mark to tests/support/suites.py")
 
 
 def pytest_collection_finish():

@@ -3,6 +3,8 @@
 As a program, it prints the tests of declarations for `make check`.
 """
 
+import functools
+import re
 import sys
 import tomllib
 from pathlib import Path
@@ -13,6 +15,8 @@ ENTRIES = {entry: suite for suite in ("quick", "slow", "hunt") for entry in _TAB
 """The suite of each listed folder, file or test."""
 ENTRIES.update(dict.fromkeys(_TABLE["journeys"].values(), "quick"))
 ENTRIES.update(dict.fromkeys(_TABLE["declarations"], "quick"))
+_SLOW_MARK = re.compile(r"mark\.(slow|e2e|root)\b|over_both_transports|either_transport")
+"""The ways in which a file can make a test slow that the table has as quick."""
 
 
 def choose_suite(test_id, markers, entries=ENTRIES):
@@ -37,10 +41,24 @@ def _find_listed_suite(test_id, entries):
 
 def has_only_slow_tests(path):
     """Return whether a file is known to have no quick test, without importing it."""
+    return "quick" not in _list_suites_in_file(path) and "mark.guard" not in path.read_text(encoding="utf-8")
+
+
+@functools.cache
+def may_have_slow_tests(path):
+    """Return whether the gate's slow stage must import a file."""
+    suites = _list_suites_in_file(path)
+    if "slow" in suites:
+        return True
+    has_slow_mark = _SLOW_MARK.search(path.read_text(encoding="utf-8")) is not None
+    return has_slow_mark and not has_only_slow_tests(path)
+
+
+def _list_suites_in_file(path):
+    """Return the suites that the table gives to a file and to its single tests."""
     name = path.relative_to(ROOT).as_posix()
     suites = {suite for entry, suite in ENTRIES.items() if entry.startswith(f"{name}::")}
-    suites.add(choose_suite(name, set()))
-    return "quick" not in suites and "mark.guard" not in path.read_text(encoding="utf-8")
+    return suites | {choose_suite(name, set())}
 
 
 if __name__ == "__main__":

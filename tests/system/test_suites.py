@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.suites import ENTRIES, ROOT, choose_suite, has_only_slow_tests
+from tests.support.suites import ENTRIES, ROOT, choose_suite, has_only_slow_tests, may_have_slow_tests
 
 
 def test_every_entry_of_the_table_exists():
@@ -36,3 +36,17 @@ def test_most_specific_of_overlapping_entries_decides(test_id, markers, expected
 def test_file_with_a_journey_or_a_guard_is_collected():
     names = ("merges/test_day_terminal.py", "checks/test_what_is_checked.py", "merges/test_merge_model.py")
     assert [has_only_slow_tests(ROOT / "tests" / name) for name in names] == [False, False, True]
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("merges/test_merge_model.py", True),  # by the table
+        ("servers/test_landing.py", True),  # by a mark
+        ("system/e2e/test_demo_readme.py", True),  # by the entry of one test
+        ("system/test_docs.py", False),
+        ("system/e2e/test_hostile_matrix.py", False),  # only the hunt runs it
+    ],
+)
+def test_slow_stage_imports_only_files_that_may_have_a_slow_test(name, expected):
+    assert may_have_slow_tests(ROOT / "tests" / name) == expected
