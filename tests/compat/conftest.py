@@ -6,6 +6,7 @@ from tests.compat.release_59f187a import stored
 from tests.compat.release_473d09c import tried
 from tests.compat.release_b0aee30 import night
 from tests.compat.release_b35f239 import old_commands, shop
+from tests.compat.release_d538620 import whole_day
 from tests.support.machine import machine
 from tests.support.second_machine import other_machines
 
@@ -21,4 +22,5 @@ __all__ = [
     "shop",
     "stored",
     "tried",
+    "whole_day",
 ]

@@ -22,7 +22,7 @@ from tests.support.polling import until
 
 _SEAL = re.compile(r"(?s)(.*)(<!-- written by sot-tui hooks install; sha256 )\w+( -->)(.*)")
 # These match the days on which the homes were written. A home from a later day needs wider patterns.
-_RECORDED_EPOCH = re.compile(r"\b1798\d{6}\b")
+_RECORDED_EPOCH = re.compile(r"\b179[89]\d{6}\b")
 _RECORDED_DATE = re.compile(r"(?:2026-12-[23]|2027-01-0)\dT\d\d:\d\d:\d\d")
 
 
@@ -44,7 +44,8 @@ def _renew_seal(text):
 def unpack_home(release, root, packed_at, hashed=()):
     """Unpack a release's home into `root`/home as if it had been written there a moment ago, and return its ids."""
     packed_on = datetime.fromtimestamp(packed_at, UTC).isoformat()
-    assert _RECORDED_DATE.match(packed_on), "the times in this home would not be moved, so it would expire"
+    has_known_times = _RECORDED_DATE.match(packed_on) and _RECORDED_EPOCH.match(str(packed_at))
+    assert has_known_times, "the times in this home would not be moved, so it would expire"
     subprocess.run(["tar", "--no-same-owner", "-xpmzf", DATA / release / "state.tar.gz"], cwd=root, check=True)
     home = root / "home"
     age = int(time.time()) - packed_at

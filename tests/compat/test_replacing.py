@@ -64,7 +64,9 @@ def run(*words, **variables):
     return subprocess.run([COMMAND, *words], env=os.environ | variables, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize("release", ["59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c"])
+@pytest.mark.parametrize(
+    "release", ["59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620"]
+)
 def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, install, claude, release):
     start(machine, install(release), f"exec {QUOTED_SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
     row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")

@@ -102,7 +102,7 @@ def test_protocol_differs_from_each_release_only_by_additions(release):
 
 
 def test_every_listed_release_is_recorded():
-    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c"} <= {
+    assert {"59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620"} <= {
         path.stem for path in RELEASES
     }
 

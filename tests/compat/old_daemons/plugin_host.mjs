@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const handlers = {};
 const fire = (name, event) => handlers[name](api, event, async () => ({}));
 const api = {
+  agent: { list: async () => [] },
   clock: { sleep },
   process: {
     async open({ argv: [program, ...words] }) {

@@ -25,7 +25,7 @@ def add_tasks_in_the_other_phases(machine):
     machine.run("merge", "@shop/merged", "--commit", "--keep", "--yes")
 
 
-@pytest.mark.parametrize("release", ["2d6cb4a", "473d09c"])
+@pytest.mark.parametrize("release", ["2d6cb4a", "473d09c", "d538620"])
 def test_upgrade_keeps_each_phase_and_finishes_the_running_check(decided, tmp_path, release):
     new_commands = decided.commands
     decided.commands = install(release, tmp_path)

@@ -15,7 +15,7 @@ from tests.support.polling import until
 pytestmark = pytest.mark.e2e
 
 
-@pytest.fixture(params=["b0aee30", "049137a", "2d6cb4a", "473d09c"])
+@pytest.fixture(params=["b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620"])
 def release(request):
     return request.param
 

@@ -43,17 +43,14 @@ def test_new_dashboard_shows_types_into_and_ends_a_terminal_that_the_release_sta
     assert machine.run_engine_command("end_row", row=row.id, remove=True)["good"]
 
 
-@pytest.mark.needs("node")
-@pytest.mark.parametrize("channel", ["released", "upgraded"])
-def test_plugin_that_the_release_installed_takes_prompts(machine, old_commands, tmp_path, channel):
-    unpack(tmp_path)
-    program = (old_commands if channel == "released" else machine.commands) / "sot-tui"
-    for module in tmp_path.glob("home/.claude/skills/sot-tui/hooks/*.ts"):  # they are plain JavaScript
-        source = module.read_text().replace(f"{tmp_path}/home/.local/bin/sot-tui", str(program))
-        (tmp_path / f"{module.stem}.mjs").write_text(source.replace('.ts"', '.mjs"'))
+def assert_plugin_takes_prompts(machine, folder, program):
+    """Run the plugin of the home that is unpacked in `folder`, with `program` as its `sot-tui`."""
+    for module in folder.glob("home/.claude/skills/sot-tui/hooks/*.ts"):  # they are plain JavaScript
+        source = module.read_text().replace(f"{folder}/home/.local/bin/sot-tui", str(program))
+        (folder / f"{module.stem}.mjs").write_text(source.replace('.ts"', '.mjs"'))
     machine.start()
-    command = ["claude", Path(__file__).with_name("plugin_host.mjs"), tmp_path]
-    log = tmp_path / "log"
+    command = ["claude", Path(__file__).with_name("plugin_host.mjs"), folder]
+    log = folder / "log"
     with log.open("w") as output, subprocess.Popen(command, executable="node", stdout=output) as claude:
         try:
             session = {"sessionId": str(uuid4()), "cwd": str(machine.project), "status": "idle"}
@@ -65,6 +62,14 @@ def test_plugin_that_the_release_installed_takes_prompts(machine, old_commands, 
             assert wait_for_file_text(log) == "prompted: one\nprompted: two\n"
         finally:
             claude.kill()
+
+
+@pytest.mark.needs("node")
+@pytest.mark.parametrize("channel", ["released", "upgraded"])
+def test_plugin_that_the_release_installed_takes_prompts(machine, old_commands, tmp_path, channel):
+    unpack(tmp_path)
+    program = (old_commands if channel == "released" else machine.commands) / "sot-tui"
+    assert_plugin_takes_prompts(machine, tmp_path, program)
 
 
 def test_old_release_pauses_a_waiting_prompt_and_refuses_a_new_one(machine, old_commands):
