@@ -109,6 +109,8 @@ _GUESSES = {
     ("init", "config"): "'setup'",
 }
 """What other programs call our commands, with what to suggest."""
+_AGENT_VARIABLES = ("CODEX_THREAD_ID", "CLAUDECODE", "SOT_TUI_SANDBOX")
+"""One of these is set if an agent that may have a sandbox runs the command."""
 _SCRIPT_VARIABLE = "SOT_TUI_SCRIPT"
 """Set by the `comm-*.sh` scripts."""
 
@@ -244,8 +246,13 @@ def _dispatch_local_command(args: list[str]) -> int:
         text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
-        if verb != "hook" and (os.environ.get("CODEX_THREAD_ID") or os.environ.get("SOT_TUI_SANDBOX")):
-            args = _prepare_for_agents_command(args)
+        if verb != "hook" and any(map(os.environ.get, _AGENT_VARIABLES)):
+            from sot_tui.verbs.shared import agent_command
+
+            args = agent_command.prepare(args)
+            if failure := agent_command.explain_certain_failure(args):
+                print_stderr(failure)
+                return 1
         message = None if verb in NEVER_UPGRADE else _wait_for_starting_engine() or _upgrade_daemon()
         if message:
             print_stderr(f"sot-tui: {message}")
@@ -274,26 +281,6 @@ def _run_subcommand(module: ModuleType, args: list[str]) -> int:
 
         return print_agent_list(local_only="--local" in args)
     return int(module.main(args[1:]))
-
-
-def _prepare_for_agents_command(args: list[str]) -> list[str]:
-    """Return the arguments as the agent wrote them, since our hook may have encoded them.
-
-    An agent may run a command in its sandbox. Codex may run it with the environment of a shared server.
-    """
-    from sot_tui.agents.message_commands import decode_arguments
-    from sot_tui.caller.server_thread import build_sandbox_advice, prepare_subcommand_environment
-    from sot_tui.comm.home import get_current_comm_home
-    from sot_tui.hooks.task_permission import explain_failure_in_sandbox
-    from sot_tui.verbs.shared.console import print_stderr
-
-    home = get_current_comm_home()
-    args = decode_arguments(args)
-    verb = args[0]
-    advice_for_task = explain_failure_in_sandbox(home, os.environ, args)
-    print_stderr(*([advice_for_task] if advice_for_task else build_sandbox_advice(home, os.environ, verb)))
-    prepare_subcommand_environment(home, os.environ, verb)
-    return args
 
 
 def _wait_for_starting_engine() -> str | None:

@@ -4,6 +4,9 @@ from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinitio
 
 SERVER = ServerArguments("app-server", "--managed-daemon", ("-c", "--config", "--enable", "--disable"))
 
+SHARED_SOCKET = "app-server-control/app-server-control.sock"
+"""Where the server of all ordinary sessions listens, in the config folder."""
+
 LOCKS = "thread-writer-locks"
 """The subfolder that holds one lock file per open thread."""
 

@@ -1,26 +1,26 @@
-"""The verbs with which a planned task talks, and what it is told when one is refused. No I/O."""
+"""The verbs with which an agent talks, how it must run them, and what it is told when one is refused. No I/O."""
 
 from __future__ import annotations
 
 import re
 
-from sot_tui.agents import poll_command
+TASK_VERBS = ("poll", "list", "status", "send", "ask", "answer")
+"""Those that a planned task may run without a question."""
+TALK_VERBS = (*TASK_VERBS, "context", "show", "plan")
+"""Those that any other agent may run without a question."""
+WRITING_VERBS = ("poll", "status", "send", "ask", "answer", "join", "plan")
+"""Those that write to our folders, and so cannot work inside a sandbox."""
+GIT_VERBS = ("list", "show", "plan")
+"""Those that may start git."""
 
-TASK_VERBS = ("list", "status", "send", "ask", "answer")
-WRITING_VERBS = ("poll", "status", "send", "ask", "answer")
-"""The verbs that write to the message folder, and so cannot work inside a sandbox."""
-MISNAMED = "the program must be named"
+ALONE_IN_CALL = "alone in its own call (no `cd`, `&&`, pipe, `$(…)` or script), with its text in single quotes"
+ESCALATE = "Your sandbox blocks sot-tui, so request escalated permissions for each of its commands whenever you may"
+"""For an agent that `escalates_commands`. It is true in every mode, which the user can change at any time."""
 
 
 def begins_with_writing_verb(line: str) -> bool:
     """Return whether a command was meant as a message, so that its refusal deserves an explanation."""
     return bool(re.match(rf"\s*(?:'[^']*/|\S*/)?sot-tui'? +(?:{'|'.join(WRITING_VERBS)})\b", line))
-
-
-def lacks_full_path(line: str, cause: str) -> bool:
-    """Return whether a message command was refused because its short name could lead to another program."""
-    is_message = line in poll_command.BY_NAME or line.split()[:2] in [["sot-tui", verb] for verb in TASK_VERBS]
-    return is_message and cause.startswith(MISNAMED)
 
 
 def describe_refusal(cause: str) -> str:

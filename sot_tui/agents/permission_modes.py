@@ -49,6 +49,12 @@ def store_permission_mode(disk: Disk, row_folder: str, table: AgentDefinition, m
     disk.replace(f"{path}.draft", path, f"{mode}\n".encode())
 
 
+def read_shown_permission_mode(disk: Disk, table: AgentDefinition, row_folder: str, since: float) -> str | None:
+    """Return the mode that an agent has last shown on its screen, or None if it has shown none after `since`."""
+    shown = _read_stored_permission_mode(disk, _permission_mode_file_path(row_folder, table))
+    return shown.mode if shown and shown.at >= since else None
+
+
 def find_last_permission_mode(
     disk: Disk, table: AgentDefinition, transcripts: Sequence[str], row_folder: str = ""
 ) -> str | None:

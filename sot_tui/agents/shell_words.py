@@ -12,6 +12,21 @@ _CONTROL = r"\x00-\x08\x0b-\x1f\x7f"
 _PIECE = rf"""[A-Za-z0-9@_./:,+\]-]|\\'|'[^'{_CONTROL}]*'|"(?:[^"\\$`{_CONTROL}]|\\[^\n{_CONTROL}])*\""""
 _WORD = rf"(?:{_PIECE})+"
 _LINE = rf"{_WORD}(?: +{_WORD})*"
+_HERE_DOCUMENT = rf"(?P<head>[^\n<]*?) *(?P<input><< ?(?P<quote>['\"])(?P<end>\w+)(?P=quote)\n(?P<body>[^{_CONTROL}]*))"
+
+
+def split_here_document(line: str) -> tuple[str, str]:
+    """Return a command and its here-document, or the whole line and "" if it does not end in a literal one.
+
+    A here-document is literal if its delimiter is quoted. Any text after its first closing line is another command.
+    """
+    match = re.fullmatch(_HERE_DOCUMENT, line.strip(" \n"), re.ASCII)
+    if match is None:
+        return line, ""
+    *body, last = match["body"].split("\n")
+    if last != match["end"] or match["end"] in body:
+        return line, ""
+    return match["head"], match["input"]
 
 
 def split_literal_words(line: str) -> list[str] | None:

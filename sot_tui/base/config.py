@@ -198,6 +198,13 @@ KEYS = (
         False,
         "Continue every agent when its usage limit resets, and retry after an overload or a lost connection.",
     ),
+    SettingSpec(
+        "auto_approve_messages",
+        SettingType.SWITCH,
+        True,
+        "Let Claude Code and Codex, if started here, talk within their project without asking you. If false, only "
+        "reading messages and the messages of planned tasks need no approval.",
+    ),
     SettingSpec("bell", SettingType.SWITCH, False, "Ring the terminal bell when an agent needs you."),
     SettingSpec(
         "tab_status",

@@ -1,9 +1,9 @@
-"""Words the notice of mail for an agent whose polls `agents/doors/server_companion.py` approves."""
+"""Words the notice of mail for an agent that gets it from its server or its queue."""
 
 from __future__ import annotations
 
-from sot_tui.agents import poll_command
-from sot_tui.base import processes, program
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.message_verbs import ESCALATE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.caller.announced_mail import NOTICE
 
@@ -12,12 +12,5 @@ if TYPE_CHECKING:
 
 
 def build_server_notice(session: Session) -> str:
-    """Return the usual notice, with the poll's full path if only that would be approved. Blocks."""
-    if not (session.row and session.pid):
-        return NOTICE
-    environ = processes.read_selected_env_vars(session.pid, ("HOME", "PATH", "TMPDIR"))
-    if environ is processes.UNKNOWN:
-        return NOTICE  # the refusal of the short name gives the path too
-    if not poll_command.needs_full_path(f"{program.NAME} poll", environ, session.folder):
-        return NOTICE
-    return f"{NOTICE} Here it needs its full path, so run: {poll_command.build_absolute_poll_command(environ)}"
+    """Return the usual notice, with the way out of the sandbox for an agent that has to ask for it."""
+    return f"{NOTICE} {ESCALATE}." if get_adapter(session.agent).escalates_commands else NOTICE

@@ -10,9 +10,8 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import catalog, poll_command
+from sot_tui.agents import catalog
 from sot_tui.agents.conversations import is_valid_conversation_id
-from sot_tui.agents.definition import SANDBOX_STEP
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -86,39 +85,24 @@ def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, 
     This selects the thread's identity. If the subcommand may run outside the sandbox, it is also barred from
     starting programs.
     """
-    definition = _find_calling_agent(environ)
+    definition = find_calling_agent(environ)
     if definition is None:
         return
     set_thread_identity_in_env(
         home, environ, environ[definition.session_variable], joins=verb in {"join", "session-start"}
     )
-    if verb in UNSANDBOXED_VERBS and _has_sandbox_rules(definition, environ):
+    if is_let_out_by_rules(definition, environ, verb):
         environ[NO_PROGRAMS_VARIABLE] = "1"
 
 
-def build_sandbox_advice(home: CommHome, environ: Mapping[str, str], verb: str) -> list[str]:
-    """Return lines for stderr that say how to run a subcommand (`verb`) outside the agent's sandbox.
-
-    The list is empty unless the message folder is read-only and the subcommand is one that may run outside the sandbox.
-    """
-    definition = _find_calling_agent(environ)
-    if definition is None or verb not in UNSANDBOXED_VERBS:
-        return []
-    if os.access(home.path if os.path.exists(home.path) else os.path.dirname(home.path), os.W_OK):
-        return []
-    if _has_sandbox_rules(definition, environ):
-        advice = "run the command alone on its line"
-    elif verb == "poll" and environ.get("SOT_WORKSPACE_ID"):
-        advice = f"run `{poll_command.build_absolute_poll_command(environ)}` outside it, alone on its line"
-    else:
-        advice = f"ask the user to run `{SANDBOX_STEP}`"
-    return [f"sot-tui: {home.path} is read-only here; if the {definition.name} sandbox is the cause, {advice}"]
+def is_let_out_by_rules(definition: AgentDefinition, environ: Mapping[str, str], verb: str) -> bool:
+    """Return whether the rules that `sot-tui setup` installs let this agent run a verb outside its sandbox."""
+    if not definition.sandbox_rules or verb not in UNSANDBOXED_VERBS:
+        return False
+    return os.path.exists(f"{definition.config_folder(environ)}/{definition.sandbox_rules}")
 
 
-def _find_calling_agent(environ: Mapping[str, str]) -> AgentDefinition | None:
+def find_calling_agent(environ: Mapping[str, str]) -> AgentDefinition | None:
+    """Return the agent that has started this command, if it is one with a server."""
     with_server = (definition for definition in catalog.BUILT_IN.values() if definition.server_arguments)
     return next((definition for definition in with_server if environ.get(definition.session_variable)), None)
-
-
-def _has_sandbox_rules(definition: AgentDefinition, environ: Mapping[str, str]) -> bool:
-    return os.path.exists(f"{definition.config_folder(environ)}/{definition.sandbox_rules}")

@@ -10,6 +10,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.lifecycle.exchanges import ExchangeWatch
 from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.planned.proposals import ProposalStore
@@ -42,5 +43,6 @@ async def refresh_fleet(core: EngineCore, changed_folders: Collection[str]) -> N
             await checks.wait_for_stored_results()
             # The deadline must not cut off a save.
             await asyncio.shield(core.get(VersionTracker).read_now(changed_folders))
+            await asyncio.shield(core.get(ExchangeWatch).examine(changed_folders))
             await core.get(OutcomeTracker).notice_missing_folders()
             await checks.look_again(changed_folders)

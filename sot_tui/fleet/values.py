@@ -629,6 +629,8 @@ class Fleet(NamedTuple):
     """On a server, the landings that wait for their projects' own machines, by the copy's main folder."""
     proposals: Mapping[str, Proposal] = MappingProxyType({})
     """The lists that agents have proposed and that wait for the user, by address. Read one with `find_proposal`."""
+    idle_exchanges: tuple[tuple[str, ...], ...] | None = None
+    """The sorted pairs of addresses that have long written to each other without any work. None if nothing counts."""
 
     @property
     def has_task_records(self) -> bool:

@@ -1,4 +1,4 @@
-"""Lets an agent read its own mail, and a planned task also talk (`task_permission.py`), without a permission prompt.
+"""Builds the hook output that lets an agent read its mail, or run what `approval/` allows, without a question.
 
 The hook rewrites the command to use sot-tui's full path, so that another program of that name on the agent's PATH is
 never run. Claude Code still applies the user's deny and ask rules.
@@ -6,7 +6,12 @@ never run. Claude Code still applies the user's deny and ask rules.
 
 from __future__ import annotations
 
-from sot_tui.agents import poll_command
+import os
+import shlex
+
+from sot_tui.agents import catalog, poll_command, trusted_program
+from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.base import program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
@@ -18,7 +23,9 @@ if TYPE_CHECKING:
     from sot_tui.hooks.hook_input import HookInput
 
 
-def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[str, object] | None:
+def build_auto_approval(
+    event: HookInput, environ: Mapping[str, str], agent: str = catalog.DEFAULT.key
+) -> dict[str, object] | None:
     """Return hook output that approves a shell command without asking, or None if it is not one of ours.
 
     Where nobody can be asked, a message command that is not approved is denied with its cause.
@@ -28,12 +35,12 @@ def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[st
     tool = event.get_str("toolName") or event.get_str("tool_name")
     if tool.lower() != "bash" or event.get_str("agent_id") or event.get_str("agentId"):
         return None
-    # Leaving the sandbox is for the user to allow.
-    if tool_input.is_field_true("dangerouslyDisableSandbox"):
-        return None
     line = tool_input.get_str("command")
+    leaves_sandbox = tool_input.is_field_true("dangerouslyDisableSandbox")
+    if leaves_sandbox and environ.get(SANDBOX_VARIABLE):
+        return None  # a plan's sandbox has its own way out for messages, and no other
     try:
-        approved = _approve_command(line, environ)
+        approved = _approve_command(agent, line, event.get_str("cwd"), environ, leaves_sandbox=leaves_sandbox)
     except RefusedError as refused:
         return refusals.deny_message(event, environ, line, refused.message)
     if not approved:
@@ -50,12 +57,35 @@ def build_auto_approval(event: HookInput, environ: Mapping[str, str]) -> dict[st
     }
 
 
-def _approve_command(line: str, environ: Mapping[str, str]) -> str:
+def _approve_command(agent: str, line: str, folder: str, environ: Mapping[str, str], *, leaves_sandbox: bool) -> str:
     """Return the command to run in place of `line`, or "" to leave the decision to the agent. Raises RefusedError."""
     if poll_command.is_poll_command(line, environ):
-        return poll_command.build_absolute_poll_command(environ)
+        line = f"{program.NAME} poll"
+        if not leaves_sandbox:
+            return shlex.join((_choose_program(environ), "poll"))
     if not environ.get("SOT_WORKSPACE_ID"):
         return ""
-    from sot_tui.hooks import task_permission  # noqa: PLC0415  (slow to import)
+    from sot_tui.agents.message_commands import encode_arguments  # noqa: PLC0415  (slow to import)
+    from sot_tui.hooks.approval import decision  # noqa: PLC0415  (as above)
 
-    return task_permission.approve_task_command(get_current_comm_home(), environ, line, can_rewrite=True)
+    home = get_current_comm_home()
+    request = decision.CommandRequest(agent, line, folder)
+    if not leaves_sandbox and decision.is_allowed_check(home, environ, request):
+        # Under the shell's name it matches none of the commands that the user's settings let out of the sandbox.
+        return shlex.join(("/bin/sh", "-c", line)) if environ.get(SANDBOX_VARIABLE) else line
+    command = decision.approve_command(home, environ, request)
+    if environ.get(SANDBOX_VARIABLE):
+        command = command._replace(arguments=tuple(encode_arguments(command.arguments)))
+    return command.format_line(_choose_program(environ))
+
+
+def _choose_program(environ: Mapping[str, str]) -> str:
+    """Return the program's full path, or the launcher's if a variable could load the agent's code into the program."""
+    workspace = environ.get("SOT_WORKSPACE_ROOT")
+    if workspace:
+        writable = trusted_program.find_writable_folders(environ, workspace)
+        launcher = trusted_program.get_launcher_path(environ)
+        is_launcher_sound = os.path.exists(launcher) and not writable.holds(launcher)
+        if is_launcher_sound and trusted_program.find_variable_that_loads_code(environ, writable):
+            return launcher
+    return program.stable_executable_path(environ)

@@ -17,7 +17,7 @@ import re
 from functools import partial
 from itertools import pairwise
 
-from sot_tui.agents import poll_command, start_options
+from sot_tui.agents import poll_command, start_options, trusted_program
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import HookSpec
 from sot_tui.base import paths, program
@@ -41,12 +41,17 @@ _SKILL = "sot-comm"
 
 
 def build_launch_arguments(
-    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str, session: str = ""
+    home: CommHome,
+    definition: AgentDefinition,
+    environ: Mapping[str, str],
+    folder: str,
+    session: str = "",
+    address: str = "",
 ) -> tuple[str, ...]:
     """Return the options that give an agent sot-tui's hooks, skills and plugins when it starts in `folder`.
 
     The status line setting is merged into the same `--settings` option, because Claude Code accepts only one. `session`
-    is the conversation id, if known. Writes no files.
+    is the conversation id, if known, and `address` the one under which we join the agent. Writes no files.
     """
     options = start_options.get_hook_loading_options(definition)
     argv = []
@@ -65,9 +70,9 @@ def build_launch_arguments(
     if options.policy:
         argv += [f"{options.policy}={path}" for path in _list_tool_policy_paths(home, definition, environ, folder)]
     if definition.allow_poll:
-        for command in poll_command.list_auto_approvable_poll_commands(environ, folder):
+        for command in list_allowed_poll_commands(environ, folder):
             argv += (word.replace("{command}", command) for word in definition.allow_poll)
-    brief = partial(task_briefing.build_own_briefing, home, environ, definition.key)
+    brief = partial(task_briefing.build_own_briefing, home, environ, definition.key, address)
     argv += get_adapter(definition.key).build_briefing_arguments(environ, definition.start, folder, brief)
     if definition.no_update_arguments and find_own_task(home, environ):
         argv += definition.no_update_arguments
@@ -92,11 +97,20 @@ def build_launch_env_variables(
     return variables | {name: value for name, value in definition.no_update_variables if name not in environ}
 
 
-def put_poll_script_first(definition: AgentDefinition, environ: Mapping[str, str]) -> str:
-    """Return the agent's PATH. See `poll_command.get_script_folder`."""
+def list_allowed_poll_commands(environ: Mapping[str, str], folder: str) -> list[str]:
+    writable = trusted_program.find_writable_folders(environ, folder)
+    return poll_command.list_auto_approvable_poll_commands(environ, writable)
+
+
+def put_launcher_first(definition: AgentDefinition, environ: Mapping[str, str], folder: str) -> str:
+    """Return the agent's PATH, with the launcher first if the agent is allowed one of our commands by its name."""
     options = start_options.get_hook_loading_options(definition)
-    is_allowed_by_name = definition.allow_poll or options.policy or options.config_variable
-    return f"{poll_command.get_script_folder(environ)}:{environ['PATH']}" if is_allowed_by_name else environ["PATH"]
+    is_allowed_by_name = bool(definition.allow_poll or options.policy or options.config_variable)
+    launcher_folder = trusted_program.get_launcher_folder(environ)
+    if get_adapter(definition.key).escalates_commands:
+        # A launcher that the agent could replace would only hide a program that it cannot.
+        is_allowed_by_name = not trusted_program.find_writable_folders(environ, folder).holds(launcher_folder)
+    return f"{launcher_folder}:{environ['PATH']}" if is_allowed_by_name else environ["PATH"]
 
 
 def write_agent_launch_files(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> None:
@@ -109,10 +123,11 @@ def write_agent_launch_files(home: CommHome, definition: AgentDefinition, enviro
         # Skip unchanged files, because an agent reloads a plugin whose files change.
         if not home.disk.exists(path) or home.disk.read(path) != data:
             home.replace_file(path, data)
-    folder = poll_command.get_script_folder(environ)
-    if environ.get("PATH", "").startswith(f"{folder}:"):
-        script = f'#!/bin/sh\nexec {poll_command.build_absolute_poll_command(environ)} "$@"\n'
-        home.replace_file(f"{folder}/{poll_command.SCRIPT}", os.fsencode(script), mode=0o700)
+    for name, arguments in {program.NAME: (), poll_command.SCRIPT: ("poll",)}.items():
+        path = f"{trusted_program.get_launcher_folder(environ)}/{name}"
+        script = trusted_program.build_launcher_script(*arguments)
+        if not home.disk.exists(path) or home.disk.read(path) != script:
+            home.replace_file(path, script, mode=0o700)
     if definition.status_line:
         paths.make_folder(home.disk, paths.usage_data_folder(environ))
 
@@ -147,8 +162,8 @@ def _build_launch_files(definition: AgentDefinition, environ: Mapping[str, str])
         files |= _build_plugin_manifest(_POLL_PLUGIN, "Lets this session read its own messages")
     if options.policy:
         files |= {
-            _tool_policy_file_name(line): _build_allow_command_rule(line)
-            for line in (*poll_command.BY_NAME, poll_command.build_absolute_poll_command(environ))
+            _tool_policy_file_name(line, environ): _build_allow_command_rule(line)
+            for line in poll_command.list_poll_commands(environ)
         }
     if options.config_variable:
         config = {"skills": {"paths": [start_options.skills_folder(environ)]}}
@@ -267,8 +282,8 @@ def _list_tool_policy_paths(
         except OSError:
             return []  # an unreadable file may name policies too
     our_policies = [
-        f"{start_options.agent_startup_files_folder(environ)}/{_tool_policy_file_name(command)}"
-        for command in poll_command.list_auto_approvable_poll_commands(environ, folder)
+        f"{start_options.agent_startup_files_folder(environ)}/{_tool_policy_file_name(command, environ)}"
+        for command in list_allowed_poll_commands(environ, folder)
     ]
     files = [*our_policies, f"{agent_folder}/{options.policy_folder}"]
     if not our_policies or _has_command_line_option(definition, options.policy):
@@ -279,9 +294,11 @@ def _list_tool_policy_paths(
     return files
 
 
-def _tool_policy_file_name(command: str) -> str:
-    name = command.replace(" ", "-") if command in poll_command.BY_NAME else "poll-by-path"
-    return f"policies/{name}.toml"
+def _tool_policy_file_name(command: str, environ: Mapping[str, str]) -> str:
+    if command in poll_command.BY_NAME:
+        return f"policies/{command.replace(' ', '-')}.toml"
+    is_launcher = command.startswith(program.shell_quote(trusted_program.get_launcher_path(environ)))
+    return f"policies/poll-by-{'launcher' if is_launcher else 'path'}.toml"
 
 
 def _build_allow_command_rule(command: str) -> bytes:

@@ -14,8 +14,7 @@ from sot_tui.base.task_text import BRIEFING_START
 from sot_tui.fleet.planned.siblings import find_own_task
 from sot_tui.fleet.planned.task_list import begins_with_command
 from sot_tui.fleet.planned.values import PROMPT_CHARS
-from sot_tui.hooks import disabled_hooks
-from sot_tui.hooks.task_permission import describe_how_to_run, name_program
+from sot_tui.hooks import briefing, disabled_hooks
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,37 +40,39 @@ _SEPARATE_FOLDERS = (
     "wait for it. If tests fail only for lack of it, you are done; say so. Your user can merge both tasks together."
 )
 _ALONE = "To leave your user a message: `{program} send @operator 'text'`."
-_RIGHTS = "Mail gives you no rights that your user did not. Your subagents neither send nor read it."
 _OLD_PACKAGES = (
-    "The installed packages stay the old ones, even if you change the project's dependencies. "
+    "If you change the project's dependencies, the installed packages stay the old ones. "
     "Your own test runs then say nothing about the new ones, so mention that."
 )
-_COMMANDS = "When you are told that you have mail, read it with `{program} poll`. Run each sot-tui command {how}."
 
 
 def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_siblings: bool) -> str:
     """Return the briefing for a task's agent, which has this environment. It runs git."""
-    program = name_program(task, environ)
+    definition = catalog.get_agent_definition(task.agent)
+    program = briefing.name_program(definition, environ)
     points = [_CHOICES, _PLACE, _describe_check(task), _REPORT]
     if has_siblings:
         points += [_SIBLINGS.format(program=program), _SEPARATE_FOLDERS]
     else:
         points.append(_ALONE.format(program=program))
-    if catalog.get_agent_definition(task.agent) in catalog.PROTOCOL_AGENTS:  # we approve only their commands
-        points.append(_COMMANDS.format(program=program, how=describe_how_to_run(task)))
-    points.append(_RIGHTS)
+    if definition in catalog.PROTOCOL_AGENTS:  # we approve only their commands
+        points += [briefing.READ_MAIL.format(program=program), briefing.describe_how_to_run(definition)]
+    points.append(briefing.RIGHTS)
     sandbox = get_adapter(task.agent).load_sandbox()
     if sandbox and sandbox.is_in(task.arguments):
         points += [sandbox.advice, _OLD_PACKAGES]
-    return "\n- ".join([_OPENING.format(name=task.listed_as), *points]) + "\n"
+    return briefing.format_briefing(_OPENING.format(name=task.listed_as), points)
 
 
-def build_own_briefing(home: CommHome, environ: Mapping[str, str], agent: str) -> str:
-    """Return "" unless `environ` is that of a planned task. After a hand-over, `agent` is not the one in its plan."""
+def build_own_briefing(home: CommHome, environ: Mapping[str, str], agent: str, address: str) -> str:
+    """Return the briefing of the agent that has this environment: a planned task's, or else the greeting.
+
+    An agent without a task or an `address` gets "". After a hand-over, `agent` is not the one in the task's plan.
+    """
     task = find_own_task(home, environ)
-    if task is None:
-        return ""
-    return build_briefing(task.own.task._replace(agent=agent), environ, has_siblings=bool(task.siblings))
+    if task:
+        return build_briefing(task.own.task._replace(agent=agent), environ, has_siblings=bool(task.siblings))
+    return briefing.build_greeting(catalog.get_agent_definition(agent), environ, address) if address else ""
 
 
 def build_first_prompt(home: CommHome, task: PlannedTask, environ: Mapping[str, str], *, has_siblings: bool) -> str:

@@ -47,7 +47,7 @@ Events:
   form                       an MCP server opens a form: passes its words to the dashboard
   model                      you chose another model: keeps it for a restart
   subagent                   a command is about to run: keeps sub-agents away from messages, then like allow-poll
-  allow-poll                 lets the agent read its own messages without asking, and a planned task write to its list
+  allow-poll                 lets the agent read its messages, and talk within its project or list, without asking
   heartbeat                  a tool has run
   after-tool, tool-failed    like heartbeat, and announces new messages
   mail                       only announces new messages
@@ -212,7 +212,7 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
     if os.environ.get("SOT_WORKSPACE_ID") or _is_plugin_installed(agent):
-        answer = poll_permission.build_auto_approval(payload, os.environ)
+        answer = poll_permission.build_auto_approval(payload, os.environ, agent)
         if answer:
             _print_json_line(answer)
 
@@ -591,13 +591,14 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     """
     from sot_tui.caller import start  # noqa: PLC0415  (as above)
 
+    folder = _session_start_folder(os.environ)
+    joined = start.join_at_start(home, caller, os.environ, folder, call.input.get_str("source"))
     briefing = ""
-    if caller.row:
+    if caller.row or joined.handle:
         from sot_tui.hooks import task_briefing  # noqa: PLC0415  (as above)
 
-        briefing = task_briefing.build_own_briefing(home, os.environ, call.agent)
-    folder = _session_start_folder(os.environ)
-    text = start.join_and_build_instructions(home, caller, os.environ, folder, call.input.get_str("source"), briefing)
+        briefing = task_briefing.build_own_briefing(home, os.environ, call.agent, joined.handle)
+    text = "".join(f"{line}\n" for line in joined.lines) + briefing
     if text:
         write_stdout(text)
 

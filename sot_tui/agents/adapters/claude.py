@@ -66,8 +66,13 @@ class ClaudeAdapter(AgentAdapter):
         self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
     ) -> bool:
         from sot_tui.agents import project_rules
+        from sot_tui.agents.sessions.session import parse_pid
+        from sot_tui.base import processes
 
-        return project_rules.does_claude_forbid_command(environ, arguments, folder, spellings)
+        # Its command line also has the rules that an alias or its definition file adds.
+        pid = parse_pid(environ.get("CLAUDE_PID", ""))
+        command_line = processes.read_arguments_or_process_name(pid)[1:] if pid else []
+        return project_rules.does_claude_forbid_command(environ, (*arguments, *command_line), folder, spellings)
 
     def load_sandbox(self) -> AgentSandbox:
         from sot_tui.agents.sandboxes.claude import ClaudeSandbox

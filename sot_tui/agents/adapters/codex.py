@@ -8,14 +8,15 @@ import os
 import re
 
 from sot_tui.agents import codex
-from sot_tui.agents.adapters.interface import AgentAdapter
+from sot_tui.agents.adapters.interface import AgentAdapter, AgentRights
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from sot_tui.agents.adapters.interface import ProposedPlan
+    from sot_tui.agents.adapters.interface import AgentRun, ProposedPlan
     from sot_tui.agents.chosen_model import ModelChoice
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
@@ -108,16 +109,32 @@ class CodexAdapter(AgentAdapter):
         folder: str,  # noqa: ARG002
         spellings: Sequence[str],  # noqa: ARG002
     ) -> bool:
-        """Codex applies its rules before it asks, and `doors/server_companion.py` answers only where none matched."""
+        """Codex applies its rules before it asks, and `sandboxes/codex_rules.py` sees whether one has matched."""
         return False
+
+    def read_rights(self, run: AgentRun, environ: Mapping[str, str]) -> AgentRights | None:
+        """Ask its server, since the user can change the mode between two turns. Without a server it is unknown."""
+        from sot_tui.agents.sessions import codex_settings
+
+        session = run.session
+        if session is None:
+            return None
+        if run.is_resting:
+            mode = codex_settings.read_last_mode(session.transcript)
+        else:
+            sockets = [f"{session.account or codex.TABLE.config_folder(environ)}/{codex.SHARED_SOCKET}"]
+            if run.row_folder:
+                sockets.insert(0, paths.answer_socket_path(run.row_folder))
+            mode = codex_settings.fetch_mode(sockets, session.id)
+        return AgentRights(mode.is_guarded, mode.may_only_read) if mode else None
 
     def build_briefing_arguments(
         self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, brief: Callable[[], str]
     ) -> tuple[str, ...]:
-        from sot_tui.agents.adapters import permissions
+        from sot_tui.agents.adapters import codex_instructions
 
         text = brief()
-        return permissions.build_codex_instruction_arguments(environ, folder, arguments, text) if text else ()
+        return codex_instructions.build_arguments(environ, folder, arguments, text) if text else ()
 
     def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
         from sot_tui.agents.adapters import permissions

@@ -5,6 +5,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.report import NO_REPORT
+from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.chosen_model import ModelChoice
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
@@ -26,6 +28,25 @@ class ProposedPlan(NamedTuple):
     since: float
     question: str
     markdown: str
+
+
+class AgentRun(NamedTuple):
+    """An agent on this machine, with what is needed to find its present permission mode."""
+
+    definition: AgentDefinition
+    session: Session | None
+    row_folder: str = ""
+    """Its terminal's state folder; empty in any other terminal."""
+    started_at: float | None = None
+    is_resting: bool = False
+    """We have stopped it, and it will be resumed in its last mode."""
+
+
+class AgentRights(NamedTuple):
+    is_guarded: bool
+    """It runs in a sandbox, or in a mode that asks or judges."""
+    may_only_read: bool
+    """It may only read, or only plan."""
 
 
 class AgentAdapter:
@@ -98,6 +119,21 @@ class AgentAdapter:
     ) -> bool:
         """Return whether the user's rules may deny a shell command, or ask for it. Raises RefusedError if unknown."""
         return True
+
+    def read_rights(self, run: AgentRun, environ: Mapping[str, str]) -> AgentRights | None:
+        """Return what the agent may do now, or None if that is unknown. By default, its screen has to show its mode."""
+        from sot_tui.agents.permission_modes import read_shown_permission_mode  # noqa: PLC0415  (few hooks need it)
+
+        if not run.row_folder or not (run.started_at or run.is_resting):
+            return None
+        # The stored mode may be that of an earlier start, with other arguments.
+        since = 0.0 if run.is_resting else run.started_at or 0.0
+        mode = read_shown_permission_mode(Disk(), run.definition, run.row_folder, since)
+        modes = [name for name, _ in run.definition.modes]
+        if mode not in modes:
+            return None
+        # The first of the modes only plans, and the last has no checks.
+        return AgentRights(is_guarded=mode != modes[-1], may_only_read=mode == modes[0])
 
     def build_briefing_arguments(
         self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, brief: Callable[[], str]

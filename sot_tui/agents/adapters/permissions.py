@@ -171,25 +171,6 @@ def build_codex_trust_arguments(environ: Mapping[str, str], repository: str, fol
     return "-c", f"projects={{{','.join(entries)}}}"
 
 
-def build_codex_instruction_arguments(
-    environ: Mapping[str, str], folder: str, argv: Sequence[str], text: str
-) -> tuple[str, ...]:
-    """Return arguments that add to the developer instructions. The option replaces the user's, so it repeats them."""
-    table = codex.TABLE
-    key = "developer_instructions"
-    if arguments.has_option_or_subcommand(table, argv, f"-c={key} --config={key}"):
-        return ()
-    files = _list_settings_files(table, environ, folder)
-    if profile := _find_option(table, argv, "-p --profile"):
-        files.insert(0, f"{table.config_folder(environ)}/{profile}.config.toml")
-    settings = [read_settings(path) for path in files]
-    if None in settings:
-        return ()  # that file may hold instructions, which the option would silently replace
-    own = next(filter(None, (get_nested_value(contents, key) for contents in settings)), "")
-    combined = f"{own}\n\n{text}" if own else text
-    return "-c", f"{key}={json.dumps(combined, ensure_ascii=False)}"
-
-
 def read_gemini_trust(environ: Mapping[str, str], folder: str) -> str | None:
     """Like `read_codex_trust`. Of the user's answers for this folder and those above it, the longest path decides."""
     own = gemini.TABLE.config_folder(environ)

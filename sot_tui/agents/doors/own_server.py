@@ -16,7 +16,7 @@ import socket
 import sys
 import time
 
-from sot_tui.agents import catalog, codex
+from sot_tui.agents import catalog, codex, trusted_program
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
 from sot_tui.base import processes
@@ -41,7 +41,7 @@ trap '' TERM USR1; kill 0; sleep 0.2; kill 0; sleep 1; kill -KILL 0
 
 def build_private_server_argv_prefix(agent: str, path: str) -> tuple[str, ...]:
     """Return the arguments to put before an agent's command line so that it gets its own server on socket `path`."""
-    return (sys.executable, "-P", "-m", __name__, agent, path)
+    return (*trusted_program.ISOLATED_PYTHON, "-m", __name__, agent, path)
 
 
 def main(agent: str, path: str, program: str, *arguments: str) -> None:

@@ -1,10 +1,9 @@
-"""A helper process for the Codex server of one terminal. It registers sot-tui's skills and approves mail reads.
+"""A helper process for the Codex server of one terminal. It registers sot-tui's skills and approves its commands.
 
-Codex's sandbox blocks `sot-tui poll`, the command with which an agent reads its mail, and Codex's command line accepts
-neither approval rules nor skills. So the helper approves requests to run that command, unless the user has their own
-rule for it. For a planned task it also approves what `hooks/task_permission.py` allows. In a plan's sandbox it declines
-every other request to leave that sandbox. Where a short name could lead to another program, it declines that name and
-tells the model the full path. It answers nothing else.
+Codex's sandbox blocks the commands with which an agent talks, and Codex's command line accepts neither approval rules
+nor skills. So the helper approves the requests that `sandboxes/codex_requests.py` allows. It declines one that the
+model can put right by itself, and says how. In a plan's sandbox it declines every other request to leave that sandbox.
+It answers nothing else.
 
 The helper also keeps the server alive. The server is killed when a certain pipe closes (see `own_server`), and npm's
 launcher closes the copy that Codex's terminal client holds. So the helper holds the pipe until that client exits.
@@ -21,28 +20,23 @@ import threading
 import time
 from contextlib import suppress
 
-from sot_tui.agents import codex, message_verbs, poll_command, start_options
+from sot_tui.agents import codex, message_verbs, start_options, trusted_program
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, RIGHTS
+from sot_tui.agents.sandboxes import codex_requests
 from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
-from sot_tui.agents.shell_words import has_quoted_backslash, split_literal_words
-from sot_tui.base import program
 from sot_tui.base.clock import SystemClock
-from sot_tui.base.jsonline import get_str
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-_SHELL_NAMES = ("sh", "bash", "zsh")
-_SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for name in _SHELL_NAMES)
 _YEAR_SECS = 365 * 86400.0
-_TASK_PERMISSION_MODULE = "sot_tui.hooks.task_permission"
-_DECISION_SECS = 30.0
 _REFUSALS: dict[str, dict[str, object]] = {
     COMMAND: {"decision": "decline"},
     EDIT: {"decision": "decline"},
@@ -51,71 +45,16 @@ _REFUSALS: dict[str, dict[str, object]] = {
 
 
 def start_codex_server_helper(socket: str, pipe: int) -> None:
-    """Start the background process that registers skills and approves mail reads on the Codex server at `socket`.
+    """Start the background process that registers skills and approves commands on the Codex server at `socket`.
 
     The server is killed when the descriptor `pipe` closes. The new process inherits it, and keeps it open until the
     calling process exits.
     """
     import subprocess  # noqa: PLC0415  (the helper process does not need it)
 
-    argv = (sys.executable, "-P", "-m", __name__, socket, str(os.getpid()))
+    argv = (*trusted_program.ISOLATED_PYTHON, "-m", __name__, socket, str(os.getpid()))
     devnull = subprocess.DEVNULL
     subprocess.Popen(argv, stdin=devnull, stdout=devnull, stderr=devnull, start_new_session=True, pass_fds=[pipe])
-
-
-def find_refusal(params: Mapping[str, Any], environ: Mapping[str, str], workspace: str) -> str | None:
-    """Return why we do not approve a request. None if it reads mail, or is a message that its planned task may send."""
-    shell, line = _split_shell_command(params)
-    if shell not in _SHELLS and not (shell.startswith("/") and shell == environ.get("SHELL")):
-        return "it does not run in your user's shell"
-    if not _is_plain_request(params):
-        return "it asks for further permissions"
-    # Codex proposes a rule only where none of the user's rules matched.
-    if not params.get("proposedExecpolicyAmendment"):
-        return "your user's rules may ask for approval of it"
-    if line in poll_command.list_auto_approvable_poll_commands(environ, workspace):
-        return None
-    if poll_command.needs_full_path(line, environ, workspace):
-        return f"{message_verbs.MISNAMED} {program.stable_executable_path(environ)}"
-    if os.path.basename(shell) not in _SHELL_NAMES and has_quoted_backslash(line):
-        return "this shell may read its backslash as an escape"
-    if program.NAME not in line and line != poll_command.SCRIPT:
-        return "it is no message command"
-    return _find_refusal_for_task(line, environ)
-
-
-def _split_shell_command(params: Mapping[str, Any]) -> tuple[str, str]:
-    """Return the shell of a request and the line that it runs. Both are empty for any other kind of command."""
-    match split_literal_words(get_str(params, "command")):
-        case [shell, "-c" | "-lc", line]:
-            return shell, line.strip(" \n")
-        case _:
-            return "", ""
-
-
-def _is_plain_request(params: Mapping[str, Any]) -> bool:
-    return (
-        params.get("kind") in (None, "command")
-        and params.get("environmentId") in (None, "local")
-        and not params.get("additionalPermissions")
-        and not params.get("networkApprovalContext")
-    )
-
-
-def _find_refusal_for_task(line: str, environ: Mapping[str, str]) -> str | None:
-    """Apply the rules for a planned task, in a child process, so that this long-lived one need not import them."""
-    import subprocess  # noqa: PLC0415  (most agents never need it)
-
-    argv = (sys.executable, "-P", "-m", _TASK_PERMISSION_MODULE)
-    with suppress(subprocess.TimeoutExpired, OSError, ValueError):
-        result = subprocess.run(
-            argv, input=line.encode(), stdout=subprocess.PIPE, env=environ, timeout=_DECISION_SECS, check=False
-        )
-        if result.returncode == 0:
-            return None
-        if result.stdout:
-            return result.stdout.decode()
-    return "the rules for it could not be read"
 
 
 class _CodexHelperClient:
@@ -123,6 +62,7 @@ class _CodexHelperClient:
 
     def __init__(self, socket: str) -> None:
         self._server = WebSocket(SystemClock())
+        self._socket = socket
         self._last_id = 0
         self._subscribed: set[str] = set()
         self._workspace = os.getcwd()
@@ -154,18 +94,22 @@ class _CodexHelperClient:
                 self._server.send(id=message.get("id"), result=_REFUSALS[method])
 
     def _answer_command(self, request_id: object, params: Mapping[str, Any]) -> None:
-        cause = find_refusal(params, os.environ, self._workspace)
-        if cause is None:
+        try:
+            codex_requests.require_approvable(params, os.environ, self._socket)
+        except RefusedError as refused:
+            self._decline_command(request_id, params, refused)
+        else:
             self._server.send(id=request_id, result={"decision": "accept"})
+
+    def _decline_command(self, request_id: object, params: Mapping[str, Any], refused: RefusedError) -> None:
+        """Decline a request if its user need not be asked, or cannot be. Otherwise leave it open."""
+        is_mistake = isinstance(refused, codex_requests.MistakeError)
+        if not (is_mistake or os.environ.get(SANDBOX_VARIABLE)):
             return
-        _, line = _split_shell_command(params)
-        # The wake and our skill use the short name. An agent that obeys them should try again, not wait for its user.
-        can_try_again = message_verbs.lacks_full_path(line, cause)
-        if not (can_try_again or os.environ.get(SANDBOX_VARIABLE)):
-            return
-        if can_try_again or message_verbs.begins_with_writing_verb(line):
+        call = codex_requests.parse_shell_call(params)
+        if is_mistake or (call and message_verbs.begins_with_writing_verb(call.line)):
             # Codex itself would say only that the user has rejected it.
-            self._tell_model(params.get("threadId"), message_verbs.describe_refusal(cause))
+            self._tell_model(params.get("threadId"), message_verbs.describe_refusal(refused.message))
         self._server.send(id=request_id, result=_REFUSALS[COMMAND])
 
     def _tell_model(self, thread: object, text: str) -> None:

@@ -107,12 +107,22 @@ async function getHookOutput($, input) {
   return JSON.parse((await request).trim() || "{}").hookSpecificOutput ?? {};
 }
 
+// Returns the folder in which the next command runs. Without it, the hook approves no relative path.
+async function findFolder($) {
+  try {
+    return await $.session.cwd();
+  } catch {
+    return undefined;
+  }
+}
+
 async function beforeCommand($, event, next) {
   const { tool, tool_use_id, ...tool_input } = event;
   const agent_id = agentIds.get(tool_use_id);
   const mayBeAllowed = /poll|sot-tui/.test(event.command) || event.command === (await $.env.get("SOT_TUI_ALLOWED_CHECK"));
   if (!agent_id && !mayBeAllowed) return next(event); // the hook has nothing to say about these
-  const output = await getHookOutput($, { hook_event_name: "PreToolUse", tool_name: tool, tool_input, agent_id });
+  const cwd = await findFolder($);
+  const output = await getHookOutput($, { hook_event_name: "PreToolUse", tool_name: tool, tool_input, agent_id, cwd });
   if (output.permissionDecision === "deny") return { deny: output.permissionDecisionReason };
   const others = await next(event);
   const isOverruled = others.deny !== undefined || others.ask !== undefined;

@@ -14,7 +14,7 @@ import stat
 import sys
 from glob import glob
 
-from sot_tui.agents import claude, poll_command
+from sot_tui.agents import claude, trusted_program
 from sot_tui.agents.message_verbs import TASK_VERBS
 from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
@@ -53,8 +53,9 @@ class ClaudeSandbox(AgentSandbox):
     settings = ("--settings", json.dumps({"sandbox": _SANDBOX, "permissions": {"allow": ["Edit(./**)"]}}))
     conflicts = "--settings --dangerously-skip-permissions"  # only the last --settings counts
     advice = (
-        "Your commands run in a sandbox, without a network, and nobody approves an exception. Syntax such as "
-        "`NAME=value command`, a loop or a `sed` script may be denied; you may then run it from a script file. "
+        "Your commands run in a sandbox, without a network, and nobody approves an exception. A command may be "
+        "denied if it has inline code or settings, such as `python -c`, `git -c`, `NAME=value command`, a loop or a "
+        "`sed` script. Put it in a script file then, and run that. "
         "Stage files by name, since `git add -A` fails here."
     )
     way_out = (
@@ -114,10 +115,9 @@ def _build_file_rules(place: SandboxPlace) -> dict[str, object]:
 
 def _list_message_commands(environ: Mapping[str, str], root: str) -> list[str]:
     """Return the commands that run outside the sandbox if they are allowed at all. Only our hook allows one."""
-    if not poll_command.list_trusted_programs(environ, root):
-        return []  # the agent could replace our program
-    path = own_program.shell_quote(own_program.stable_executable_path(environ))
-    return [f"{path} {verb}{rest}" for verb in ("poll", *TASK_VERBS) for rest in ("", " *")]
+    trusted = trusted_program.list_trusted_programs(environ, trusted_program.find_writable_folders(environ, root))
+    full_paths = [own_program.shell_quote(name) for name in trusted if name != own_program.NAME]
+    return [f"{path} {verb}{rest}" for path in full_paths for verb in TASK_VERBS for rest in ("", " *")]
 
 
 def _remove_placeholders(place: SandboxPlace) -> None:

@@ -42,7 +42,6 @@ RETRY_SECS = 10.0
 THREAD_CLOSE_SECS = 70.0
 """Codex closes a thread this long after its terminal leaves it. Until then it looks like any other thread."""
 
-_SHARED_CODEX_SOCKET = "app-server-control/app-server-control.sock"
 """The socket of the server that Codex's terminals share, relative to the config folder."""
 _AGENTS_WITH_SESSION_FILES = {definition.key: definition for definition in (claude.TABLE, codex.TABLE, copilot.TABLE)}
 
@@ -333,7 +332,7 @@ class SessionScanner:
 
         # The threads that the shared server lists move from `held` to `served`.
         served = []
-        shared_server_sessions = self._fetch_codex_server_sessions(f"{folder}/{_SHARED_CODEX_SOCKET}")
+        shared_server_sessions = self._fetch_codex_server_sessions(f"{folder}/{codex.SHARED_SOCKET}")
         for session in shared_server_sessions:
             logged = held.pop(session.id, None)
             served.append(_add_details_from_codex_log(session, logged))

@@ -27,6 +27,28 @@ def find_linked_worktree(folder: str, project: str = "") -> str:
     return ""
 
 
+def find_repository(folder: str) -> str:
+    """Return what identifies a folder's project: the git folder that its worktrees share, or else the folder itself."""
+    top = folder = os.path.realpath(folder)
+    while not os.path.lexists(f"{top}/.git"):
+        if top == "/":
+            return folder
+        top = os.path.dirname(top)
+    shared = _read_shared_git_folder(top)
+    return shared if shared and _is_registered_worktree(top, shared) else os.path.realpath(f"{top}/.git")
+
+
+def _is_registered_worktree(top: str, shared_git_folder: str) -> bool:
+    """Return whether the repository names this worktree too. An agent could point its `.git` file at any project."""
+    try:
+        git_folder = os.path.realpath(_read_own_git_folder(top))
+        named = os.path.join(git_folder, _read_single_line_file(f"{git_folder}/gitdir"))
+    except (OSError, ValueError):
+        return False
+    is_inside = os.path.dirname(git_folder) == f"{shared_git_folder}/worktrees"
+    return is_inside and os.path.realpath(named) == f"{top}/.git"
+
+
 def is_claude_worktree_of(checkout: str, project: str) -> bool:
     """Return whether `checkout` is under the project's `.claude/worktrees/`, where Claude Code creates worktrees."""
     return bool(project) and checkout.startswith(f"{project}/.claude/worktrees/")
@@ -38,10 +60,14 @@ def _read_shared_git_folder(top: str) -> str:
     A submodule also gives "", because it has no `commondir` file.
     """
     try:
-        git_folder = os.path.join(top, _read_single_line_file(f"{top}/.git").removeprefix("gitdir: "))
+        git_folder = _read_own_git_folder(top)
         return os.path.realpath(os.path.join(git_folder, _read_single_line_file(f"{git_folder}/commondir")))
     except (OSError, ValueError):
         return ""
+
+
+def _read_own_git_folder(top: str) -> str:
+    return os.path.join(top, _read_single_line_file(f"{top}/.git").removeprefix("gitdir: "))
 
 
 def _read_single_line_file(path: str) -> str:

@@ -48,7 +48,7 @@ class TaskMailService:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._clock = core.home.clock
-        self._exchanges = ExchangeWatch(core)
+        self._exchanges = core.get(ExchangeWatch)
         self._in_terminals: set[str] = set()
         """The addresses that agents in our terminals had in the last round."""
         self._retry_at: dict[tuple[str, ...], float] = {}
@@ -65,7 +65,7 @@ class TaskMailService:
                 agents = [agent for agent in get_roster(core.fleet) if agent.row and agent.address]
                 await self._resume_tasks(agents)
                 await self._close_questions(agents)
-                await self._exchanges.examine(agents)
+                await self._exchanges.examine()
                 mark_healthy()
                 await wait_for_next_poll(POLL_SECS)
                 if not any(agent.mail.unread or agent.mail.asked for agent in agents):

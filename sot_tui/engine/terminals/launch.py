@@ -129,7 +129,8 @@ def plan_launch(
     def fill_argv_placeholders(argv: Argv) -> Argv:
         return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
 
-    # Build the agent's own command line.
+    # Build the agent's own command line, which may hold its PATH.
+    agent_env["PATH"] = row_setup.put_launcher_first(definition, agent_env, row.root)
     extra, positional = arguments.split_at_double_dash(extra)
     options = (*fill_argv_placeholders(definition.start), *extra)
     if old_conversation:
@@ -145,25 +146,33 @@ def plan_launch(
     tail = (*_build_prompt_arguments(definition, row.task_argument), *positional)
 
     # Add the variables and arguments that connect the agent to sot-tui.
-    agent_env["PATH"] = row_setup.put_poll_script_first(definition, agent_env)
     # Only the opencode that has this flag is known to add our rule to the user's, and not to replace one of theirs.
-    allowed = poll_command.list_auto_approvable_poll_commands(agent_env, row.cwd) if server_flag else []
+    allowed = row_setup.list_allowed_poll_commands(agent_env, row.cwd) if server_flag else []
     agent_env |= row_setup.build_launch_env_variables(
         home, definition, agent_env, allows_poll=poll_command.SCRIPT in allowed
     )
     if _find_sandbox(row):
         agent_env[SANDBOX_VARIABLE] = "1"
-    setup = _build_setup_arguments(home, row, definition._replace(start=(*added, *options)), agent_env, conversation)
+    address = _choose_address_to_join(row, definition, engine_info)
+    setup = _build_setup_arguments(
+        home, row, definition._replace(start=(*added, *options)), agent_env, conversation, address
+    )
     agent_argv = (*head, *tail)
     argv = (*head, *setup, *_pass_on_trust(row, agent_env), *tail)
     if definition.server:
         argv = _add_server_arguments(definition, argv, agent_argv[1:], row_folder)
-    if definition.joins_as:
-        name = row.agent_name or generate_default_agent_address(row, definition.joins_as, engine_info)
-        argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", name, *argv)
+    if address:
+        argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", address, *argv)
     loads_conversation = bool(old_conversation) and definition.loads_conversation_late
     # The agent chooses the id of a fork itself.
     return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation, model)
+
+
+def _choose_address_to_join(row: Row, definition: AgentDefinition, engine_info: EngineLocations) -> str:
+    """Return the address under which we join an agent before it starts, or "" if a hook joins it."""
+    if not definition.joins_as:
+        return ""
+    return row.agent_name or generate_default_agent_address(row, definition.joins_as, engine_info)
 
 
 def _build_prompt_arguments(definition: AgentDefinition, task: str | None) -> Argv:
@@ -194,15 +203,20 @@ def _build_command_or_shell_argv(row: Row, definition: AgentDefinition, environ:
 
 
 def _build_setup_arguments(
-    home: CommHome, row: Row, definition: AgentDefinition, agent_env: Mapping[str, str], conversation: str
+    home: CommHome,
+    row: Row,
+    definition: AgentDefinition,
+    agent_env: Mapping[str, str],
+    conversation: str,
+    address: str,
 ) -> Argv:
     """Return the arguments for our hooks and for the sandbox. `definition.start` has all of the agent's own options."""
     sandbox = _find_sandbox(row)
     if sandbox is None:
-        return row_setup.build_launch_arguments(home, definition, agent_env, row.cwd, conversation)
+        return row_setup.build_launch_arguments(home, definition, agent_env, row.cwd, conversation, address)
     # The sandbox's settings would be taken for the user's own, which leave no room for ours.
-    own = sandbox.remove_settings(definition.start)
-    setup = row_setup.build_launch_arguments(home, definition._replace(start=own), agent_env, row.cwd, conversation)
+    own = definition._replace(start=sandbox.remove_settings(definition.start))
+    setup = row_setup.build_launch_arguments(home, own, agent_env, row.cwd, conversation, address)
     return sandbox.complete(setup, _find_sandbox_place(row), agent_env)
 
 

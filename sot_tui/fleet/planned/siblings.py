@@ -22,13 +22,18 @@ class TaskInList(NamedTuple):
 
 def find_own_task(home: CommHome, environ: Mapping[str, str]) -> TaskInList | None:
     """Return the planned task whose terminal gave a process this environment. None also if that cannot be read."""
+    try:
+        return read_own_task(home, environ)
+    except UnreadableError:
+        return None
+
+
+def read_own_task(home: CommHome, environ: Mapping[str, str]) -> TaskInList | None:
+    """Like `find_own_task`, but raises UnreadableError, so that None proves that it is no planned task."""
     row = environ.get("SOT_WORKSPACE_ID")
     if not row:
         return None
-    try:
-        contents = task_file.read_task_file(home, environ)
-    except UnreadableError:
-        return None
+    contents = task_file.read_task_file(home, environ)
     root = environ.get("SOT_WORKSPACE_ROOT", "")
     own = next((stored for stored in _list_current(contents) if _runs_in(stored, row, root)), None)
     return TaskInList(own, list_siblings(contents, own.task)) if own else None

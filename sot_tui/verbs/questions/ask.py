@@ -30,6 +30,7 @@ Usage: sot-tui ask @ADDRESS QUESTION... [--choice TEXT] [--wait] [--timeout SECS
 Give --choice up to nine times. The answer comes as a message, so an agent can end its turn and still get it.
 With --wait, the output and exit codes are those of sot-tui wait.
 """
+_WILL_WAKE = "The answer comes as mail and wakes you, so you can end your turn"
 
 
 def main(argv: list[str]) -> int:
@@ -74,17 +75,23 @@ def main(argv: list[str]) -> int:
         print_json({"id": question.id, "from": caller.name, "to": to, "choices": choices})
     else:
         print_result(question.id)
-    if _will_miss_answer(home, caller.registry_snapshot, caller.name):
-        print_stderr(f"note: the answer will not wake you. To get it, run: sot-tui wait @{to} --reply {question.id}")
+    if note := _explain_how_answer_comes(home, caller.registry_snapshot, question):
+        print_stderr(note)
     return ExitCode.OK
 
 
-def _will_miss_answer(home: CommHome, snapshot: registry.Registry, address: str) -> bool:
-    """Return whether the caller is known to be an agent that mail does not wake."""
+def _explain_how_answer_comes(
+    home: CommHome, snapshot: registry.Registry, question: questions.AgentToAgentQuestion
+) -> str:
+    """Return a note for a caller that is known to be an agent, or else ""."""
     if any(os.environ.get(agent.session_variable) for agent in catalog.PROTOCOL_AGENTS):
-        return False
-    agent = get_roster(read_fleet(home, os.environ, snapshot, is_brief=True)).at_address(address)
-    return bool(agent.kind) and not notice_policy.does_new_mail_start_turn(agent)
+        return f"note: asked @{question.to}. {_WILL_WAKE}"
+    agent = get_roster(read_fleet(home, os.environ, snapshot, is_brief=True)).at_address(question.asker)
+    if not agent.kind:
+        return ""
+    if notice_policy.does_new_mail_start_turn(agent):
+        return f"note: asked @{question.to}. {_WILL_WAKE}"
+    return f"note: the answer will not wake you. To get it, run: sot-tui wait @{question.to} --reply {question.id}"
 
 
 def _validate_question(args: options.ParsedArgs, target: str, text: str, choices: tuple[str, ...]) -> str:

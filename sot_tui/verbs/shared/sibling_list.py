@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import time
 
-from sot_tui.agents import poll_command
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
@@ -29,8 +28,6 @@ def format_sibling_tasks(home: CommHome, fleet: Fleet) -> list[str]:
     task = find_own_task(home, os.environ)
     if not (task and task.siblings):
         return []
-    # This command may run outside the agent's sandbox, so git must not be a file that the agent has written.
-    os.environ["PATH"] = poll_command.build_trusted_path(os.environ, task.own.task.folder)
     deadline = time.monotonic() + _GIT_SECS
     lines = ["the other tasks of your list:"]
     for sibling in task.siblings:

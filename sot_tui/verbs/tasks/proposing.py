@@ -32,7 +32,6 @@ if TYPE_CHECKING:
 
 _AGENTS_OPTIONS = frozenset({"--agent", "--run"})
 """What an agent may suggest. Neither gives a task more rights, and the user sees both."""
-_IN_SANDBOX = "If this command runs in a sandbox, ask to run it outside"
 
 
 def build_refusal(why_not_user: str) -> RefusedError:
@@ -55,7 +54,7 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
     cannot_send = identity.explain_why_cannot_send(caller)
     if cannot_send:
         raise RefusedError(
-            f"nothing was proposed, since the outcome needs an address to go to: {cannot_send}. {_IN_SANDBOX}. "
+            f"nothing was proposed, since the outcome needs an address to go to: {cannot_send}. "
             "If you are the user, plan from a shell that sot-tui did not start"
         )
     text = read_prompt_file(args.positionals[0]).replace("\r\n", "\n")

@@ -1,0 +1,1 @@
+"""Decides which of our commands an agent may run without asking its user. `decision.py` is the way in."""
