@@ -46,7 +46,7 @@ class SessionStartResult(NamedTuple):
     locked_out: bool = False
     """Whether the join failed only because the registry was locked."""
     warnings: tuple[str, ...] = ()
-    """Those of `lines` that say more than that the session has joined."""
+    """Those of `lines` that say more than whether the session has joined."""
 
 
 class HookJoinResult(NamedTuple):
@@ -116,7 +116,7 @@ def _format_session_start_status_line(handle: str, *, stranded: bool) -> str:
 
 
 def _make_failed_start_result(notes: tuple[str, ...], lines: tuple[str, ...] = ()) -> SessionStartResult:
-    return SessionStartResult("", (*lines, "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a"), notes)
+    return SessionStartResult("", (*lines, "BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a"), notes, warnings=lines)
 
 
 def join_at_start(
@@ -130,7 +130,8 @@ def join_at_start(
     turns.record_turn_end(home, context.self_file)
     if context.row:
         started = _start_session_with_retries(home, context, environ, cwd, resumes=source == "resume")
-        return HookJoinResult(started.handle, started.warnings if started.handle else (*started.lines, *started.notes))
+        causes = () if started.handle else started.notes
+        return HookJoinResult(started.handle, (*started.warnings, *causes))
     if not joined:
         return HookJoinResult("")
     entry_updates.apply_status_updates(
