@@ -9,6 +9,7 @@ host process is not its ancestor (ROW-01), or if the walk cannot be completed (S
 
 from __future__ import annotations
 
+import os
 from enum import Enum
 
 from sot_tui.agents import catalog
@@ -16,8 +17,9 @@ from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.base.process_backends.interface import ProcessStatus
     from sot_tui.comm.home import CommHome
 
@@ -232,6 +234,33 @@ def explain_why_process_is_not_user(home: CommHome, pid: int) -> str:
     if any(variables.values()):
         return f"it has {processes.ROW_VARIABLE} in its environment"
     return MAY_HAVE_DETACHED if processes.may_be_orphan_of_agent_terminal(pid) else ""
+
+
+def read_agent_start_folders(pid: int, definitions: Mapping[str, AgentDefinition]) -> set[str] | None:
+    """Return the folders in which the agents between a process and its terminal were started; None if one is unknown.
+
+    Every kind of agent in `definitions` counts, not only those of SUB-03.
+    """
+    folders = set()
+    for ancestor in processes.iter_ancestors(pid):
+        argv = tuple(processes.read_arguments_or_process_name(ancestor))
+        if _is_capsule_process(AncestorProcess(argv)):
+            break
+        if not _is_agent_command(argv, definitions):
+            continue
+        # An agent may change its own working folder, but the kernel keeps the variables with which it started.
+        variables = processes.read_selected_env_vars(ancestor, ("PWD",)) or {}
+        folder = variables.get("PWD") or processes.read_cwd(ancestor)
+        if not folder or not os.path.isabs(folder):
+            return None
+        folders.add(folder)
+    return folders
+
+
+def _is_agent_command(argv: tuple[str, ...], definitions: Mapping[str, AgentDefinition]) -> bool:
+    if catalog.find_agent_by_program(catalog.program_name_from_argv(argv), definitions):
+        return True
+    return bool(argv) and _program_name(argv[0]) == "node" and bool(_parse_agent_from_node_args(argv)[0])
 
 
 def read_parent_program_name(home: CommHome, pid: int) -> str:

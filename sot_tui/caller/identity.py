@@ -1,9 +1,11 @@
 """Works out who this process is: its project, its terminal and its address.
 
 To use an address, a process needs an identity file that names this project, and at most one agent among its ancestors
-(SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). The checks fail closed: a process
-is refused if its identity file or ancestors cannot be read, and an address that the registry assigns to another
-terminal is not used. This module never sends a message or registers an address.
+(SUB-03). To use an agent terminal's address, it must run in that terminal (ROW-01). It then has the terminal's project,
+whatever its working folder (docs/internals/departures.md).
+
+The checks fail closed: a process is refused if its identity file or ancestors cannot be read, and an address that the
+registry assigns to another terminal is not used. This module never sends a message or registers an address.
 """
 
 from __future__ import annotations
@@ -129,6 +131,8 @@ class SessionIdentity(NamedTuple):
     """The registry as read during resolution. Writers must read it again under the lock."""
     taken_by_project: str = ""
     """The root of another project that has since taken the handle in the self file."""
+    is_outside_project: bool = False
+    """Whether the working folder is in another repository than `project`, or in none."""
 
 
 def resolve_identity(
@@ -138,11 +142,13 @@ def resolve_identity(
     pin: UserIdentityFileAndProject | None = None,
     *,
     rebind: bool = False,
+    joins: bool = False,
 ) -> SessionIdentity:
     """Return this process's project, agent terminal and address. Creates the message folder if it is missing.
 
     If the process may not act as a session, nothing is created or read. Pass `rebind` just before registering again: a
-    process in an agent terminal then gets its stored address even if another terminal holds it.
+    process in an agent terminal then gets its stored address even if another terminal holds it. A process that `joins`
+    asks to register the project of its working folder, so it does not get its terminal's in place of that.
 
     Raises UnreadableError if the message folder cannot be created or the identity file cannot be read, UsageError for
     an invalid environment variable, and RefusedError if the machine has no name.
@@ -168,7 +174,30 @@ def resolve_identity(
     if self_file.row and not pin and is_claude_worktree_of(project.root, started_in):
         # An agent keeps its address when Claude Code moves it into a worktree of the project.
         context = context._replace(project=build_project_for_folder(started_in))
+    elif not joins and _has_left_terminals_project(home, environ, self_file, project):
+        own_project = Project(self_file.root, self_file.root, self_file.repo or os.path.basename(self_file.root))
+        context = context._replace(project=own_project, is_outside_project=True)
     return _add_stored_handle_if_valid(home, environ, context._replace(self_file=self_file), rebind=rebind)
+
+
+def _has_left_terminals_project(
+    home: CommHome, environ: Mapping[str, str], self_file: SelfFile, current: Project
+) -> bool:
+    """Return whether a process that is proved to run in its terminal has only changed into another folder.
+
+    False below an agent that was started in another project, whether by the first agent or from the terminal's shell.
+    That is another session, which must not read this terminal's mail.
+    """
+    if not (self_file.row and self_file.root) or self_file.root == current.root:
+        return False
+    from sot_tui.agents import custom_agents  # noqa: PLC0415  (most commands run in their project)
+
+    definitions = custom_agents.load_agent_definitions(home.disk, environ).tables
+    folders = ancestry.read_agent_start_folders(home.procs.pid(), definitions)
+    if folders is None:
+        return False
+    roots = {find_project(home, {}, folder).root for folder in folders}
+    return all(root == self_file.root or is_claude_worktree_of(root, self_file.root) for root in roots)
 
 
 def classify_handle_ownership(

@@ -104,7 +104,7 @@ def register_session(
 
     Raises the same errors as `identity.resolve_identity`.
     """
-    context = identity.resolve_identity(home, environ, cwd, pin)
+    context = identity.resolve_identity(home, environ, cwd, pin, joins=True)
     reason = context.refusal
     if not pin:  # with `pin`, the dashboard joins as the user
         name, warnings = handle_spelling.resolve_handle_spelling_for_join(home, context, request.name)

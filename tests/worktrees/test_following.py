@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 
+from sot_tui.caller.joining import JoinFailure, JoinSuccess
 from tests.answers.conftest import claude, machine
 from tests.reviews.repos import commit, git
 from tests.support.fake_session import FakeSession
@@ -41,14 +42,15 @@ def test_agent_is_followed_into_a_worktree_until_it_leaves_or_that_is_gone(claud
     assert changed() == []
 
 
-def test_address_is_valid_in_its_agents_claude_worktree_but_in_no_other(comm_home):
+def test_address_is_valid_in_every_worktree_but_only_claudes_own_may_join_again(comm_home):
     session = FakeSession(comm_home.parent).in_row("ws-1")
     project = session.cwd
     subprocess.run(["git", "init", "-q", project], check=True)
     commit(project, cart="1\n")
     handle = session.assert_joins().handle
-    for folder, expected in ((".claude/worktrees/tax", handle), ("other", "")):
+    for folder, outcome in ((".claude/worktrees/tax", JoinSuccess), ("other", JoinFailure)):
         git(project, "worktree", "add", "--detach", folder)
         session.cwd = project / folder
         session.environ["PWD"] = os.fspath(session.cwd)
-        assert session.who_am_i().name == expected
+        assert session.who_am_i().name == handle
+        assert isinstance(session.join(), outcome)
