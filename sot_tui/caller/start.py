@@ -70,7 +70,7 @@ def _try_start_session(
     home: CommHome, environ: Mapping[str, str], cwd: str, expertise: Sequence[str], *, resumes: bool
 ) -> SessionStartResult:
     """Register the session, and return its address with the lines to print. A refusal gives a failed result."""
-    context = identity.resolve_identity(home, environ, cwd)
+    context = identity.resolve_identity(home, environ, cwd, joins=True)
     pinned = environ.get("SOT_COMM_NAME", "")
     if context.refusal:
         return _make_failed_start_result((*context.notes, f"comm-session-start: {context.refusal}"))

@@ -591,8 +591,7 @@ def _greet_and_register_session(home: CommHome, caller: SessionIdentity, call: _
     """
     from sot_tui.caller import start  # noqa: PLC0415  (as above)
 
-    folder = _session_start_folder(os.environ)
-    joined = start.join_at_start(home, caller, os.environ, folder, call.input.get_str("source"))
+    joined = start.join_at_start(home, caller, os.environ, caller.project.folder, call.input.get_str("source"))
     briefing = ""
     if caller.row or joined.handle:
         from sot_tui.hooks import task_briefing  # noqa: PLC0415  (as above)

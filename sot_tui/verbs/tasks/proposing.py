@@ -63,7 +63,7 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
         id=os.urandom(12).hex(),
         address=caller.name,
         row=caller.row,
-        root=identity.get_working_folder(),
+        root=caller.project.folder if caller.is_outside_project else identity.get_working_folder(),
         text=text,
         proposed_at=home.clock.now(),
         agent=values.get("--agent"),
@@ -76,6 +76,8 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
         "They find it on your line in sot-tui. "
         "End your turn: you get one message, when they decline or when the tasks have come to rest."
     )
+    if caller.is_outside_project:
+        print_stderr(sanitize_line(f"note: the tasks are for your project, {proposal.root}, and not for this folder"))
     if not endpoints.find_running_engine(home, os.environ):
         print_stderr("note: your user sees it once they open sot-tui, so tell them")
     return ExitCode.OK
