@@ -17,6 +17,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.comm.home import CommHome
+from sot_tui.fleet.planned import proposal_file
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking.preloaded import open_filled_stdin
 
@@ -261,6 +263,78 @@ def test_process_under_the_capsule_of_its_row_acts_as_the_rows_handle(trees: Tre
     # What is above the capsule is no part of the row: the daemon may have been started from a session.
     assert trees.acts(top, trees.plain("codex"), claude, trees.plain("sotd"), trees.capsule(), claude, **said)
     assert trees.refused(top, trees.capsule(), claude, trees.plain("codex"), **said) == inside("codex", "claude")
+
+
+def make_repository(trees: Trees, path: str) -> str:
+    """Create a repository at a path relative to alpha's project, and return it quoted for a shell."""
+    folder = trees.box.work / path
+    subprocess.run(["git", "init", "-q", str(folder)], check=True)
+    return shlex.quote(str(folder))
+
+
+def run_in_row(trees: Trees, line: str, *agents: list[str]) -> tuple[int, str, str]:
+    """Run a shell line in alpha's terminal, below these agents."""
+    levels = (trees.plain("init"), trees.capsule(), *agents)
+    return trees.run(levels, {"SOT_WORKSPACE_ID": ROW, "SOT": COMMAND}, ("bash", "-c", line))
+
+
+@pytest.mark.parametrize(("agent", "path"), [("claude", "vendor/lib"), ("codex", "../docs"), ("", "../docs")])
+def test_process_in_its_terminal_keeps_its_address_and_project_in_another_repository(
+    trees: Trees, agent: str, path: str
+) -> None:
+    trees.claim(ROW)
+    trees.box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"the walrus"}\n')
+    verbs = ("context", "poll", "send @beta-box hello", "status waiting 'for CI'", "list")
+    line = " && ".join([f"cd {make_repository(trees, path)}", *(f'"$SOT" {verb}' for verb in verbs)])
+    code, out, err = run_in_row(trees, line, *([trees.plain(agent)] if agent else []))
+    assert (code, err) == (0, "")
+    for expected in (f"REPO=alpha\nPROJECT_ROOT={trees.box.work}\nNAME=alpha-box\n", "the walrus", "<- me"):
+        assert expected in out
+    assert json.loads(trees.box.sent)["repo"] == "alpha"
+    entry = trees.box.read_registry()["agents"]["alpha-box"]
+    assert (entry["root"], entry["waiting"]) == (str(trees.box.work), "for CI")
+
+
+def test_hook_in_another_repository_acts_for_the_terminals_project(trees: Trees) -> None:
+    trees.claim(ROW)
+    docs = make_repository(trees, "../docs")
+    for event, expected in (("session-start", "idle"), ("prompt", "working")):
+        assert run_in_row(trees, f'cd {docs} && "$SOT" hook {event}', trees.plain("claude"))[0] == 0
+        entry = trees.box.read_registry()["agents"]["alpha-box"]
+        assert (entry["root"], entry.get("state", "idle")) == (str(trees.box.work), expected)
+
+
+def test_tasks_that_are_proposed_from_another_repository_are_for_the_agents_project(trees: Trees) -> None:
+    trees.claim(ROW)
+    line = f'cd {make_repository(trees, "../docs")} && echo "- Add tax" > list.md && "$SOT" plan list.md'
+    code, _, err = run_in_row(trees, line, trees.plain("claude"))
+    assert (code, f"for your project, {trees.box.work}," in err) == (0, True), err
+    (proposal,) = proposal_file.read_proposals(CommHome(str(trees.box.comm)), trees.box.env)
+    assert proposal.root == str(trees.box.work)
+
+
+@pytest.mark.guard
+def test_join_in_another_repository_is_refused_even_in_the_terminal(trees: Trees) -> None:
+    trees.claim(ROW)
+    docs = make_repository(trees, "../docs")
+    before = trees.snapshot()
+    code, _, err = run_in_row(trees, f'cd {docs} && "$SOT" join', trees.plain("claude"))
+    assert (code, "REFUSING to put a 'docs' identity" in err) == (3, True)
+    _, out, err = run_in_row(trees, f'cd {docs} && "$SOT" session-start', trees.plain("claude"))
+    assert ("identity=FAIL" in out, "REFUSED:" in err) == (True, True)
+    assert trees.snapshot() == before
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(("first", "second"), [("", "claude"), ("claude", "gemini"), ("gemini", "codex")])
+def test_agent_that_was_started_in_another_repository_does_not_get_the_terminals_mail(
+    trees: Trees, first: str, second: str
+) -> None:
+    trees.claim(ROW)
+    trees.box.write_inbox(b'{"from":"b","to":"alpha-box","msg":"secret"}\n')
+    line = f"""cd {make_repository(trees, "../docs")} && (exec -a {second} bash -c '"$SOT" poll; exit $?')"""
+    code, out, err = run_in_row(trees, line, *([trees.plain(first)] if first else []))
+    assert (code, out, "doesn't match this project" in err) == (1, "", True)
 
 
 def test_process_that_names_an_unproved_row_is_refused(trees: Trees) -> None:
