@@ -11,9 +11,13 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-PAGE_BYTES = 16_000
-PAGE_LINES = 1_500
-"""pi and opencode truncate a tool's output at 2,000 lines."""
+PAGE_BYTES = 8_000
+"""The lowest limit is Codex's, for a model that it does not know: 10,000 bytes of UTF-8.
+
+The rest is for notes on stderr, and for the carriage return that a terminal adds to each line.
+"""
+PAGE_LINES = 900
+"""Qwen Code documents a limit of 1,000 lines. pi and opencode keep 2,000."""
 _FOOTER_BYTES = 200
 _CONTINUED = b"[sot-comm] The long message continues: "
 """Goes on the same line as the text, so that a split cannot make part of a message look like another's header."""

@@ -25,7 +25,7 @@ Examples:
 
 Usage: sot-tui poll [--all]
 
-Run by an agent, it prints at most 16,000 bytes and says how many messages remain unread. A larger message comes in
+Run by an agent, it prints at most 8,000 bytes and says how many messages remain unread. A larger message comes in
 parts, one for each poll. People and scripts get everything at once.
 
 Exit code 75 means that a message is being delivered right now; run it again.

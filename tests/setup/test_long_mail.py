@@ -39,9 +39,9 @@ def read(box):
 
 
 def test_poll_leaves_mail_beyond_an_agents_page_unread(box):
-    mail(box, "a" * 7000, "b" * 7000, "c" * 7000, "Do not deploy")
+    mail(box, "a" * 3500, "b" * 3500, "c" * 3500, "Do not deploy")
     first = poll(box)
-    assert (len(first) <= 16_000, b"b" * 7000 in first, b"ccc" in first, read(box)) == (True, True, False, 2)
+    assert (len(first) <= 8_000, b"b" * 3500 in first, b"ccc" in first, read(box)) == (True, True, False, 2)
     assert b"2 more messages remain" in first
     assert poll(box).endswith(b"Do not deploy\n")
     assert (read(box), poll(box)) == (4, b"No new messages.\n")
@@ -56,7 +56,7 @@ def test_poll_prints_everything_for_a_script_or_when_all_is_requested(box):
 
 @pytest.mark.slow
 def test_poll_under_a_custom_agent_prints_a_page(box):
-    mail(box, "a" * 9000, "b" * 9000)
+    mail(box, "a" * 4500, "b" * 4500)
     agent = Path.home() / "helper"
     table = Path(box.env["XDG_CONFIG_HOME"], "sot/agents/helper.toml")
     table.parent.mkdir(parents=True)
@@ -67,26 +67,26 @@ def test_poll_under_a_custom_agent_prints_a_page(box):
 
 
 def test_message_larger_than_a_page_is_read_only_after_its_last_part(box):
-    mail(box, "ü" * 20_000 + "END")
+    mail(box, "ü" * 10_000 + "END")
     first = poll(box)
     assert poll(box, session="another") == first
     second = poll(box, session="another")
     assert (read(box), second.startswith(CONTINUES)) == (0, True)
     last = poll(box, session="another")
-    assert (read(box), (first + second + last).decode().count("ü"), last[-4:]) == (1, 20_000, b"END\n")
+    assert (read(box), (first + second + last).decode().count("ü"), last[-4:]) == (1, 10_000, b"END\n")
 
 
 def test_turn_is_held_again_if_the_agent_stopped_after_a_page(box):
     def is_held():
         return b"New sot-comm mail" in box.run("hook", "stop", body=b'{"session_id": "one"}')[1]
 
-    mail(box, "a" * 9000, "b" * 9000)
+    mail(box, "a" * 4500, "b" * 4500)
     assert (is_held(), is_held()) == (True, False)
     poll(box)
     assert (is_held(), is_held()) == (True, False)
 
 
-SIZES = st.integers(0, 40_000) | st.integers(15_790, 16_010)
+SIZES = st.integers(0, 20_000) | st.integers(7_790, 8_010)
 ENTRIES = st.just(b"") | st.builds(
     lambda unit, size: (unit * (size // len(unit.encode())) + "\n").encode(),
     st.sampled_from(["x", "€", "y\n", "some words on a line\n"]),
@@ -101,8 +101,8 @@ def test_pages_each_fit_and_together_hold_everything(entries):
     offset = 0
     while left:
         page = poll_pages.build_next_page(left, offset)
-        assert len(page.text) <= 16_000
-        assert page.text.count(b"\n") < 2000
+        assert len(page.text) <= 8_000
+        assert page.text.count(b"\n") < 1000
         assert page.entries or offset < page.offset < len(left[0])
         shown += FOOTER.sub(b"", page.text).removeprefix(CONTINUES).decode()
         left = left[page.entries :]
