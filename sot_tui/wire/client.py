@@ -396,7 +396,10 @@ def connect_unix_socket(clock: Clock, path: str, deadline: float) -> socket | No
     # Importing `socket` builds enums of hundreds of constants, which adds half to the interpreter's startup time.
     import _socket  # noqa: PLC0415  (most verbs never connect)
 
-    connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+    try:
+        connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+    except PermissionError as error:  # a sandbox forbids sockets
+        return NoResponse(f"{path}: {_describe_os_error(error)}", unsent=True)
     try:
         while True:
             remaining = deadline - clock.monotonic()

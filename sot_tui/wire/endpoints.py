@@ -208,7 +208,10 @@ def _is_stale_socket(path: str) -> bool:
     """
     import _socket  # noqa: PLC0415  (only needed where a socket exists)
 
-    probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)
+    try:
+        probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)
+    except PermissionError:  # a sandbox forbids sockets, which proves nothing about the daemon
+        return False
     try:
         return probe.connect_ex(path) == errno.ECONNREFUSED  # a live stream socket gives EPROTOTYPE
     finally:
