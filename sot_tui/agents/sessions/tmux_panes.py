@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import runner
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -53,4 +54,6 @@ def capture_pane_lines(socket: str, pane: str, environ: Mapping[str, str]) -> tu
 
 
 def _run_tmux(socket: str, environ: Mapping[str, str], *command: str) -> list[str]:
+    if environ.get(NO_PROGRAMS_VARIABLE):  # the socket is another process's choice, and a server can command its client
+        return [""]
     return runner.run_and_capture_stdout(["tmux", "-u", "-S", socket, *command], TIMEOUT_SECS, env=environ).split("\n")

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import re
+from contextlib import suppress
 
-from sot_tui.base import paths
+from sot_tui.agents import catalog
+from sot_tui.base import config, paths, text_encoding
+from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -15,12 +18,19 @@ if TYPE_CHECKING:
 
 _ID_LINE = re.compile(rb"""workspace_id\s*=\s*["']([\w.-]+)""")
 _MAX_FILE_BYTES = 1 << 18
+_MAX_TITLE_CHARS = 200
 
 
 class StoredTerminals(NamedTuple):
     ids: frozenset[str]
     is_complete: bool
     """False if a file did not tell whose it is, so that no terminal is known to be removed."""
+
+
+class StoredAgent(NamedTuple):
+    kind: str
+    """The key of its program; empty for a shell or a plain command."""
+    title: str
 
 
 def read_stored_terminal_ids(disk: Disk, environ: Mapping[str, str]) -> StoredTerminals:
@@ -37,6 +47,27 @@ def read_stored_terminal_ids(disk: Disk, environ: Mapping[str, str]) -> StoredTe
         return StoredTerminals(frozenset(), is_complete=isinstance(error, FileNotFoundError))
     ids = [_read_id(disk, path) for path in files if path.endswith(".toml")]
     return StoredTerminals(frozenset(filter(None, ids)), is_complete=None not in ids)
+
+
+def read_stored_agents(disk: Disk, environ: Mapping[str, str], host: str) -> dict[str, StoredAgent]:
+    """Return what each of this machine's terminals was started with, by its id. Unreadable files are left out."""
+    folder = paths.row_config_folder(environ, host)
+    try:
+        files = [f"{folder}/{name}" for name in disk.listdir(folder) if name.endswith(".toml")]
+    except OSError:
+        return {}
+    agents = {}
+    for path in files:
+        with suppress(OSError, ValueError):
+            record = config.parse_toml(text_encoding.decode_text(disk.read_with_size_limit(path, _MAX_FILE_BYTES)))
+            kind = get_str(record, "agent")
+            own_table = record.get("tui")
+            title = get_str(own_table, "title") if isinstance(own_table, dict) else ""
+            agents[get_str(record, "workspace_id")] = StoredAgent(
+                kind="" if kind == catalog.SHELL.key else kind,
+                title=title or get_str(record, "task").strip().partition("\n")[0][:_MAX_TITLE_CHARS],
+            )
+    return agents
 
 
 def _read_id(disk: Disk, path: str) -> str | None:

@@ -11,12 +11,13 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
+from sot_tui.fleet.labels import spell_agent_kind
 from sot_tui.fleet.values import Fleet, RegistryLockPhase, RegistryLockState
 from sot_tui.wire.machines import untrusted
 from sot_tui.wire.machines.status import ConnectionState, MachineNeedsUpgrade
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
     from typing import Any
 
     from sot_tui.comm.home import CommHome
@@ -143,21 +144,27 @@ def _format_age_suffix(age: int | None) -> str:
     return f" · {format_age(age)} ago" if age >= 60 else " · just now"
 
 
-def format_remote_agents(replies: Sequence[MachineReply]) -> str:
-    """Return a section of `sot-tui list` for each machine that has answered."""
+def format_remote_agents(replies: Sequence[MachineReply], listed: Collection[tuple[str, str]] = ()) -> str:
+    """Return a section of `sot-tui list` for each machine that has answered.
+
+    `listed` has the address and host of the agents that were printed already, because both machines use one registry.
+    """
     lines: list[str] = []
     for reply in (reply for reply in replies if reply.error is None):
         name = reply.machine.name
         agents = [*reply.payload["agents"], *reply.payload["sessions"]]
+        unlisted = [agent for agent in agents if (agent["handle"], agent["host"]) not in listed]
         lines.append(f"on {name}:")
-        if not agents:
-            lines.append("  (none)")
-        for agent in agents:
+        if not unlisted:
+            lines.append("  (listed above)" if agents else "  (none)")
+        for agent in unlisted:
             when = _format_age_suffix(agent["age_s"])
             lines.append(f"  {agent['listed_as'] + '@' + name:<19} {agent['root'] or ''}")
             lines.append(f"    [{agent['state']}] {agent['summary']}".rstrip() + when)
-            if agent["title"]:
-                lines.append(f"    {agent['title']}")
+            kind = agent.get("agent")
+            program = f"({spell_agent_kind(kind)})" if isinstance(kind, str) else ""
+            if agent["title"] or program:
+                lines.append("    " + "  ".join(filter(None, (agent["title"], program))))
         lines += [f"  {task['listed_as']}@{name}  planned: {task['summary']}" for task in reply.payload["planned"]]
         lines.append("")
     return "".join(f"{sanitize_line(line)}\n" for line in lines)

@@ -39,6 +39,11 @@ def set_typed_command(verb: str) -> None:
     _typed_command = verb
 
 
+def is_script() -> bool:
+    """Return whether the command was run through a `comm-*.sh` script, whose output stays as released."""
+    return not _typed_command
+
+
 def is_typed_at_terminal() -> bool:
     """Return whether this is a `sot-tui` command, and not a script, whose messages go to a terminal."""
     return bool(_typed_command) and os.isatty(ERR)

@@ -1,7 +1,6 @@
 """The commands that list, start and remove agents act on the right one, and print harmless text."""
 
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 
@@ -11,10 +10,11 @@ from sot_tui.fleet.reading import scan
 from sot_tui.fleet.values import State
 from sot_tui.history import finished as finished_turns
 from sot_tui.history.files import TranscriptArchive
-from sot_tui.verbs import despawn, list as list_verb, prompt_channel
-from sot_tui.verbs.shared import fleet_snapshot
+from sot_tui.verbs import despawn, prompt_channel
+from sot_tui.verbs.shared import fleet_snapshot, text_listing
 from sot_tui.verbs.shared.planned import command as planning
 from sot_tui.verbs.worktree import changes
+from tests.planned.stand_ins import make_task
 from tests.support.in_process_commands import run
 from tests.support.screens.scenes import Scene
 
@@ -33,20 +33,20 @@ def test_listing_cannot_be_overwritten_by_an_agents_text(run, monkeypatch):
     text = "a\rb"
     scene = Scene({"shop": "o"})
     rows = {"shop": scene.fleet.rows["shop"]._replace(root=f"/{text}")}
-    planned = {"t": Mock(listed_as=text, **{"describe_wait.return_value": ""})}
+    planned = {"t": make_task(short_name=text)}
     monkeypatch.setattr(
         scan, "scan_fleet", lambda *_, **__: scene.fleet._replace(registry_entries={}, rows=rows, planned_tasks=planned)
     )
     monkeypatch.setattr(
         labels,
         "build_agent_label",
-        lambda *_: SimpleNamespace(name=text, name_and_title=text, title=text, kind_and_location=""),
+        lambda *_: SimpleNamespace(name=text, name_and_title=text, title=text, agent="codex", kind_and_location=""),
     )
     run.book({})
     code, out, _ = run("list")
     assert (code, out.count("b\n"), "\r" in out) == (0, 2, False)
     verdict = SimpleNamespace(reported=State.WORKING, summary=text, fact="", source="screen", since=None)
-    assert list_verb._format_status_line(Mock(is_user=False, status=lambda _: verdict), 0).isprintable()
+    assert text_listing.format_status_line(verdict, 0).isprintable()
 
 
 def test_finished_prints_harmless_text_and_names_skipped_files(run, monkeypatch):
