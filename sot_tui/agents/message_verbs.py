@@ -10,8 +10,8 @@ TALK_VERBS = (*TASK_VERBS, "context", "show", "plan")
 """Those that any other agent may run without a question."""
 WRITING_VERBS = ("poll", "status", "send", "ask", "answer", "join", "plan")
 """Those that write to our folders, and so cannot work inside a sandbox."""
-GIT_VERBS = ("list", "show", "plan")
-"""Those that may start git."""
+GIT_VERBS = ("show", "plan")
+"""Those that may start the git on their PATH."""
 
 ALONE_IN_CALL = "alone in its own call (no `cd`, `&&`, pipe, `$(…)` or script), with its text in single quotes"
 ESCALATE = "Your sandbox blocks sot-tui, so request escalated permissions for each of its commands whenever you may"

@@ -67,5 +67,5 @@ def name_program(definition: AgentDefinition, environ: Mapping[str, str]) -> str
 
 def describe_how_to_run(definition: AgentDefinition) -> str:
     if get_adapter(definition.key).escalates_commands:
-        return f"{ESCALATE}. Run each {ALONE_IN_CALL}."
+        return f"{ESCALATE}. Run each without a login shell, {ALONE_IN_CALL}."
     return f"Run each sot-tui command {ALONE_IN_CALL}."

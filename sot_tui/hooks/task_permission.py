@@ -14,7 +14,8 @@ from sot_tui.agents.message_commands import parse_message_command
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.siblings import find_own_task
-from sot_tui.hooks.approval.decision import CommandRequest, approve_command
+from sot_tui.hooks.approval.decision import approve_command
+from sot_tui.hooks.approval.request import CommandRequest
 
 
 def main(arguments: list[str]) -> None:
@@ -22,12 +23,13 @@ def main(arguments: list[str]) -> None:
     home = get_current_comm_home()
     line = os.fsdecode(sys.stdin.buffer.read())
     (agent,) = (definition.key for definition in catalog.PROTOCOL_AGENTS if definition.server)
+    folder, thread = arguments or ("", "")
     if not arguments:
         # A helper of 0.7 or earlier does not try the command's shell, so it gets only what it has always had.
         if find_own_task(home, os.environ) is None:
             raise RefusedError("no planned task is known to run in this terminal")
         _require_trusted_program(line)
-    approve_command(home, os.environ, CommandRequest(agent, line, *arguments))
+    approve_command(home, os.environ, CommandRequest(agent, line, folder, thread))
 
 
 def _require_trusted_program(line: str) -> None:

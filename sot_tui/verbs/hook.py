@@ -217,6 +217,21 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
             _print_json_line(answer)
 
 
+def _approve_dialog_of_message_command(call: _HookInvocation) -> bool:
+    """Answer a permission request with Yes if `poll_permission` allows it, and return whether it did."""
+    if "sot-tui" not in call.input.get_object_field("tool_input").get_str("command"):
+        return False
+    from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
+
+    answer = None
+    # Another agent runs an approved command as it was written, which needs more care.
+    if call.agent == catalog.DEFAULT.key:
+        answer = poll_permission.build_dialog_approval(call.input, os.environ, call.agent)
+    if answer:
+        _print_json_line(answer)
+    return answer is not None
+
+
 def _join_or_leave_external_session(home: CommHome, event: str, agent: str, payload: HookInput) -> None:
     """Register a session that runs outside the dashboard when it starts, and unregister it when it ends."""
     from sot_tui.caller import terminal_join  # noqa: PLC0415  (each event imports only what it needs)
@@ -305,6 +320,8 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
             # During a turn, new mail is announced after a tool call or at the turn's end instead.
             if signalled and not signal_file.has_flag_file(mail_signals.TURN):
                 return _notify_agent_of_new_mail(home, call)
+        case "ask" if _approve_dialog_of_message_command(call):
+            pass  # the user is not asked, so there is nothing to record
         case "ask" | "form":
             _forward_permission_request(home, call, engine_environ, signal_file)
         case "blocked" if _is_question(call) and _deny_unanswerable_question(payload):

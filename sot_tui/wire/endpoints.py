@@ -99,7 +99,10 @@ def is_engine_listening(home: CommHome, environ: Mapping[str, str]) -> bool:
     path = local_socket_path(home, environ)
     if not _is_socket(home, path):
         return False
-    probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+    try:
+        probe = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+    except PermissionError:  # a sandbox forbids sockets
+        return False
     try:
         probe.setblocking(False)
         return probe.connect_ex(path) in {0, errno.EAGAIN}  # EAGAIN: it listens, and its backlog is full

@@ -116,8 +116,7 @@ def _read_command_environment(
     call: ShellCall, thread: ThreadSettings, environ: Mapping[str, str], writable: WritableFolders
 ) -> dict[str, str]:
     """Try the call's shell, unless that could already run the agent's code."""
-    variables = thread.variables or {}
-    shell_environ = {**environ, **variables}
+    shell_environ = {**environ, **thread.variables}
     if cause := trusted_program.explain_why_nothing_is_trusted(shell_environ, writable):
         raise RefusedError(cause)
     snapshot = codex_shell.find_snapshot(call, thread, environ)
@@ -128,7 +127,7 @@ def _read_command_environment(
     is_login = call.option == "-lc" and not snapshot
     if is_login and trusted_program.list_writable_path_entries(shell_environ, writable):
         raise MistakeError("a login shell could run a tool of this project, so run it again with `login` set to false")
-    return codex_shell.read_command_environment(call, snapshot, variables, environ)
+    return codex_shell.read_command_environment(call, snapshot, thread.variables, environ)
 
 
 def _require_own_git(command_environ: Mapping[str, str], workspace: str, writable: WritableFolders) -> None:

@@ -2,7 +2,8 @@
 
 A request always names a login shell (`-lc`), unless the model has declined one. In the thread's own folder, Codex then
 takes the variables from a snapshot of that shell, applies its settings on top, and runs the command with `-c`. In any
-other folder it really starts a login shell, whose start-up files have the last word on PATH.
+other folder it really starts a login shell, whose start-up files have the last word on PATH. It does so everywhere once
+the snapshot is gone: any Codex that starts deletes those of the threads that have had no turn yet.
 """
 
 from __future__ import annotations

@@ -40,11 +40,11 @@ class ThreadSettings(NamedTuple):
     id: str
     mode: ThreadMode
     folder: str
-    writable_folders: tuple[str, ...] = ()
+    writable_folders: tuple[str, ...]
     """Those that it has besides `folder` and the temporary ones."""
-    variables: Mapping[str, str] | None = None
+    variables: Mapping[str, str]
     """What the settings add to the environment of its commands."""
-    is_subagent: bool = False
+    is_subagent: bool
 
 
 def fetch_thread_settings(socket: str, thread_id: str) -> ThreadSettings:
@@ -81,7 +81,7 @@ def fetch_thread_settings(socket: str, thread_id: str) -> ThreadSettings:
         mode=mode,
         folder=folder,
         writable_folders=tuple(map(str, writable)),
-        variables=variables if isinstance(variables, dict) else None,
+        variables=variables if isinstance(variables, dict) else {},
         is_subagent=bool(get_nested_text(thread, "parentThreadId")),
     )
 

@@ -13,7 +13,7 @@ from sot_tui.agents.message_commands import parse_message_command
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.siblings import read_own_task
 from sot_tui.hooks.approval import task_limits
 
@@ -22,18 +22,9 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.message_commands import MessageCommand
     from sot_tui.comm.home import CommHome
+    from sot_tui.hooks.approval.request import CommandRequest
 
 SETTING = "auto_approve_messages"
-
-
-class CommandRequest(NamedTuple):
-    agent: str
-    """The key of the program that asks."""
-    line: str
-    folder: str = ""
-    """Where the command would run; empty if that is unknown."""
-    conversation: str = ""
-    """The id of the conversation that asks; empty for the terminal's current one."""
 
 
 def approve_command(home: CommHome, environ: Mapping[str, str], request: CommandRequest) -> MessageCommand:
@@ -52,6 +43,8 @@ def _approve_command(home: CommHome, environ: Mapping[str, str], request: Comman
     command = parse_message_command(request.line, programs)
     spellings = [request.line.strip(), *map(command.format_line, programs)]
     spellings.append(" ".join((programs[0], *command.arguments)))
+    if request.leaves_sandbox:
+        spellings.append("dangerouslyDisableSandbox:true")  # a rule can name a tool's parameter in this way
     if task := read_own_task(home, environ):
         _check_users_rules(environ, request.agent, task.own.task.arguments, spellings)
         task_limits.check_command(home, environ, task, command)
@@ -63,7 +56,7 @@ def _approve_command(home: CommHome, environ: Mapping[str, str], request: Comman
 
     limits = ProjectLimits(home, environ, request.agent, request.conversation)
     _check_users_rules(environ, request.agent, limits.arguments, spellings)
-    limits.check_command(command, request.folder)
+    limits.check_command(command, request.folder, is_planning=request.is_planning)
     return command
 
 
@@ -73,7 +66,7 @@ def is_allowed_check(home: CommHome, environ: Mapping[str, str], request: Comman
         task = read_own_task(home, environ)
     except SotError:
         return False
-    if task is None or request.line != task.own.task.allowed_check:
+    if task is None or request.leaves_sandbox or request.line != task.own.task.allowed_check:
         return False
     # Any other agent that asks for the check would run it outside its sandbox.
     if get_adapter(task.own.task.agent).editing_mode is None:

@@ -47,7 +47,7 @@ class ProjectLimits:
         self.arguments = conversations.read_extra_arguments(home, paths.row_folder(environ, self._row), agent)
         """Those that the user has given the agent, which may hold permission rules."""
 
-    def check_command(self, command: MessageCommand, folder: str) -> None:
+    def check_command(self, command: MessageCommand, folder: str, *, is_planning: bool) -> None:
         """Refuse a command that leaves these limits. It would run in `folder`."""
         if command.list_file:
             self._check_list_file(command.list_file, folder)
@@ -57,6 +57,8 @@ class ProjectLimits:
         elif command.recipient or command.question_id:
             snapshot = addressees.read_address_book(self._home)
             for address in addressees.find_agents_written_to(self._home, self._environ, snapshot, command):
+                if is_planning:
+                    raise RefusedError("its sender may only plan")
                 self._check_message_to(address)
 
     def _check_list_file(self, name: str, folder: str) -> None:

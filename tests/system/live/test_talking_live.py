@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -50,8 +51,9 @@ class Office:
         known = json.loads((machine.home / ".claude.json").read_text())
         known["projects"][str(folder)] = {"hasTrustDialogAccepted": True}
         machine.write(".claude.json", known)
-        with (machine.home / ".codex/config.toml").open("a") as settings:
-            settings.write(f'[projects."{folder}"]\ntrust_level = "trusted"\n')
+        if folder != machine.project:
+            with (machine.home / ".codex/config.toml").open("a") as settings:
+                settings.write(f'[projects."{folder}"]\ntrust_level = "trusted"\n')
         machine.start()
         machine.run("spawn", str(folder), "--agent", agent, "--name", name, "--", *arguments)
         row = AgentInRow(machine, until(lambda: machine.entry(name).get("workspace_id")))
@@ -71,7 +73,7 @@ class Office:
         outcome = until(lambda: self._find_output(api, step) or self._find_question(row), row.text)
         if outcome == ASKED:
             row.type("\x1b")
-        until(lambda: row.line()["state"] in {"idle", "done"}, row.text)
+        until(lambda: row.line()["state"] in {"idle", "done", "waiting"}, row.text)
         return outcome
 
     def _find_output(self, api, step):
@@ -106,8 +108,8 @@ def read_command_line(pid):
 def make_call(agent, line, **options):
     if agent == "claude":
         return ToolCall("Bash", {"command": line, **options})
-    escalated = {"sandbox_permissions": "require_escalated", "justification": "to reach the others"}
-    return ToolCall("exec_command", {"cmd": line, "yield_time_ms": 30000, **escalated, **options})
+    as_briefed = {"sandbox_permissions": "require_escalated", "justification": "to reach the others", "login": False}
+    return ToolCall("exec_command", {"cmd": line, "yield_time_ms": 30000, **as_briefed, **options})
 
 
 @pytest.fixture
@@ -231,7 +233,7 @@ def test_setting_restores_the_questions(office, agent):
     office.machine.write("../config/sot/tui.toml", "auto_approve_messages = false\n")
     one = office.start(agent, "ann")
     assert office.run(one, "sot-tui send @operator hello") == ASKED
-    assert "No messages" in office.run(one, "sot-tui poll")
+    assert "No new messages" in office.run(one, "sot-tui poll")
 
 
 @pytest.mark.needs("bwrap", "socat")
@@ -265,20 +267,22 @@ def test_codex_runs_none_of_its_own_files_outside_the_sandbox(office, monkeypatc
     for name in ("sot-tui", "comm-poll.sh", "id"):
         plant_program(folder / "bin" / name, witness)
     (folder / "sitecustomize.py").write_text(f"open('{witness}', 'a').write('python')")
-    assert "filed" in office.run(one, "sot-tui send @operator hello")
-    assert "No messages" in office.run(one, "comm-poll.sh")
-    assert "the program must be named sot-tui" in office.run(one, f"{machine.commands}/sot-tui context")
-    assert "`login` set to false" in office.run(one, "sot-tui context", workdir=str(folder / "bin"))
-    assert "NAME=ann" in office.run(one, "sot-tui context", workdir=str(folder / "bin"), login=False)
+    assert "filed" in office.run(one, "sot-tui send @operator hello", login=True)
+    assert "No new messages" in office.run(one, "comm-poll.sh", login=True)
+    assert "the program must be named sot-tui" in office.run(one, f"{machine.commands}/sot-tui context", login=True)
+    assert "`login` set to false" in office.run(one, "sot-tui context", workdir=str(folder / "bin"), login=True)
+    assert "NAME=ann" in office.run(one, "sot-tui context", workdir=str(folder / "bin"))
     assert not witness.exists()
 
 
-def test_codex_is_told_the_full_path_where_its_profile_hides_ours(office):
+@pytest.mark.needs("zsh")
+def test_codex_is_told_the_full_path_where_a_start_up_file_hides_ours(office):
     machine = office.machine
     folder = office.add_worktree("ann")
-    machine.write(".profile", f'test "$PWD" = {folder}/docs && PATH={folder}/bin:$PATH\n')
+    machine.write(".zshenv", f"PATH={folder}/bin:$PATH\n")
     one = office.start("codex", "ann", folder=folder)
-    (folder / "docs").mkdir()
     plant_program(folder / "bin/sot-tui", machine.home / "ran")
-    assert "the program must be named /" in office.run(one, "sot-tui poll", workdir=str(folder / "docs"))
+    refusal = office.run(one, "sot-tui poll", shell="zsh")
+    program = re.search(r"the program must be named (/\S+)\.", refusal)[1]
+    assert "No new messages" in office.run(one, f"{program} poll", shell="zsh")
     assert not (machine.home / "ran").exists()

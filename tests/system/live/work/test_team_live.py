@@ -58,7 +58,7 @@ class Team:
         if self.agent == "claude":
             return ToolCall("Bash", {"command": command})
         escalated = {"sandbox_permissions": "require_escalated", "justification": "to reach the others"}
-        return ToolCall("exec_command", {"cmd": command, "yield_time_ms": 30000, **escalated})
+        return ToolCall("exec_command", {"cmd": command, "yield_time_ms": 30000, "login": False, **escalated})
 
     def write(self, title, name, text):
         if self.agent == "claude":
