@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
-from sot_tui.agents import poll_command
+from sot_tui.agents.trusted_program import WritableFolders
 from tests.support import host
 from tests.support.failure_limit import share_failure_count
 from tests.support.isolation import build_neutral_environ, hide_agents
@@ -159,13 +159,14 @@ def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
 @pytest.fixture
 def trusted_installation(monkeypatch: pytest.MonkeyPatch) -> None:
     """Trust the tested `sot-tui` even in a clone below the temporary folder, where an agent could replace it."""
-    is_writable = poll_command._is_writable_by_agent
+    holds = WritableFolders.holds
+    clone = str(Path(__file__).parents[1])
 
-    def is_writable_if_installed_elsewhere(path, writable):
-        workspace, *_temporary_folders = writable
-        return is_writable(path, [workspace] if path.startswith(f"{sys.prefix}/") else writable)
+    def holds_if_installed_elsewhere(writable, path):
+        is_installed = path.startswith((f"{sys.prefix}/", f"{clone}/"))
+        return holds(writable.without_temporary() if is_installed else writable, path)
 
-    monkeypatch.setattr(poll_command, "_is_writable_by_agent", is_writable_if_installed_elsewhere)
+    monkeypatch.setattr(WritableFolders, "holds", holds_if_installed_elsewhere)
 
 
 @pytest.fixture

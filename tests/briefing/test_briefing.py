@@ -48,7 +48,7 @@ def test_briefing_names_only_what_the_task_has(night):
         ({"agent": "claude"}, {}, False),
         ({"agent": "claude"}, {"disableAllHooks": True}, True),
         ({"agent": "codex"}, {}, False),
-        ({"agent": "codex", "arguments": ("-c", "developer_instructions=mine")}, {}, True),
+        ({"agent": "codex", "arguments": ("-c", "developer_instructions=mine")}, {}, False),
         ({"agent": "gemini"}, {}, True),
         ({"agent": "gemini", "text": "/review all"}, {}, False),
     ],

@@ -15,6 +15,7 @@ from sot_tui.engine.planned.places import RESERVATION_SECS, Places
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.waits import MAIL_SECS, NO_PLACE
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values import InboxSummary, MailNoticeFailure
 from tests.lifecycle.test_waits import add_sibling, make_night, read
 from tests.planned.stand_ins import NOW, ROW, engine, make_task
@@ -116,6 +117,26 @@ async def test_exchange_without_work_is_ended(engine, core, exchange):
     await exchange.send(1)
     assert read_ended_exchanges(engine) == {"tax": ("b",), "b": ("tax",)}
     assert read_status(core).phase is Phase.TO_REVIEW
+
+
+async def test_idle_exchange_is_published_until_a_file_changes(core, exchange):
+    await exchange.send(exchanges.MAX_IDLE_MESSAGES - 1)
+    assert core.fleet.idle_exchanges == ()
+    await exchange.send(2)
+    folders = [agent.work_folder for agent in get_roster(core.fleet)]
+    await core.get(exchanges.ExchangeWatch).examine(folders)
+    assert core.fleet.idle_exchanges == (("b", "tax"),)
+    exchange.version = "v2"
+    await core.get(exchanges.ExchangeWatch).examine(folders)
+    assert core.fleet.idle_exchanges == ()
+
+
+async def test_prompt_starts_the_count_of_an_exchange_again(core, exchange):
+    await exchange.send(exchanges.MAX_IDLE_MESSAGES)
+    sessions = {key: session._replace(prompted_at=NOW + 60) for key, session in core.fleet.sessions.items()}
+    core.update_fleet(sessions=sessions)
+    await exchange.send(1)
+    assert core.fleet.idle_exchanges == ()
 
 
 async def test_exchange_goes_on_if_a_file_has_changed(engine, exchange):

@@ -4,23 +4,21 @@ import json
 import os
 import shlex
 import subprocess
+import sys
 import tomllib
 
 import pytest
 
-from sot_tui import cli
 from sot_tui.agents import catalog
-from sot_tui.agents.doors.server_companion import find_refusal
 from sot_tui.agents.message_commands import decode_arguments, parse_message_command
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base import program
 from sot_tui.base.clock import format_timestamp
-from sot_tui.base.errors import RefusedError
 from sot_tui.comm import frames, names, questions
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
-from sot_tui.hooks import poll_permission, row_setup, task_briefing, task_permission
+from sot_tui.hooks import poll_permission, row_setup
 from sot_tui.hooks.hook_input import parse_hook_input
 from tests.planned.stand_ins import make_task
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND
@@ -55,10 +53,10 @@ def home(comm_home, tmp_path, monkeypatch):
 
 
 def approve(home, line):
-    try:
-        return task_permission.approve_task_command(home, os.environ, line, can_rewrite=True)
-    except RefusedError:
-        return ""
+    assert os.environ["SOT_COMM_HOME"] == home.path
+    event = parse_hook_input(json.dumps({"tool_name": "Bash", "tool_input": {"command": line}}).encode())
+    output = (poll_permission.build_auto_approval(event, os.environ) or {}).get("hookSpecificOutput", {})
+    return output.get("updatedInput", {}).get("command", "")
 
 
 def read_as_shell(line, shell="sh"):
@@ -115,12 +113,6 @@ def test_refusal_names_its_cause_only_where_nobody_can_be_asked(monkeypatch, wor
     assert cause in answer["permissionDecisionReason"]
 
 
-def test_backslash_is_refused_in_a_shell_that_reads_it_differently():
-    line = r"sot-tui send @vat 'a\' '; id; \'"
-    request = {"command": shlex.join(["/bin/fish", "-c", line]), "proposedExecpolicyAmendment": ["x"]}
-    assert "backslash" in find_refusal(request, {**os.environ, "SHELL": "/bin/fish"}, "/work/space")
-
-
 @pytest.mark.parametrize(
     ("agent", "line", "is_allowed"),
     [
@@ -173,6 +165,10 @@ def test_check_of_a_sandboxed_task_runs_under_the_name_of_a_shell(home, monkeypa
         "./sot-tui list",
         "sot-tui",
         "sot-tui list --json",
+        "sot-tui context",
+        "sot-tui send --help",
+        "sot-tui show @vat",
+        "sot-tui plan - <<'END'\n- More\nEND",
         "sot-tui status stop",
         "sot-tui ask @vat why --wait",
         "sot-tui answer 3fa9c210 1",
@@ -191,9 +187,11 @@ def test_task_may_answer_only_its_own_list(home, asker, is_allowed):
     assert bool(approve(home, "sot-tui answer 3fa9c210 --text 'total'")) is is_allowed
 
 
-def test_agent_that_was_started_by_hand_gets_no_allowance_and_no_briefing(home, monkeypatch):
-    monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-by-hand")
-    assert (approve(home, "sot-tui list"), task_briefing.build_own_briefing(home, os.environ, "claude")) == ("", "")
+@pytest.mark.guard
+def test_task_does_not_get_the_wider_limits_if_the_tasks_cannot_be_read(home, tmp_path):
+    assert approve(home, "sot-tui list")
+    (tmp_path / "state/sot/tui/tasks.json").write_text("{damaged")
+    assert (approve(home, "sot-tui list"), approve(home, "sot-tui context")) == ("", "")
 
 
 @pytest.mark.parametrize(
@@ -214,17 +212,16 @@ def test_rules_of_the_user_win(home, tmp_path, settings, is_allowed):
 
 
 @pytest.mark.parametrize(
-    ("words", "rule", "is_approved"),
-    [("send @vat hi", ["x"], True), ("send @stranger hi", ["x"], False), ("send @vat hi", None, False)],
+    ("row", "words", "code"),
+    [("ws-tax", "send @vat hi", 0), ("ws-tax", "send @stranger hi", 1), ("ws-by-hand", "context", 1)],
 )
 @pytest.mark.usefixtures("home")
 @pytest.mark.slow  # CI runs the quick tests below the temporary folder, where nothing is approved
-def test_request_of_codex_is_approved_unless_one_of_the_users_rules_matched(words, rule, is_approved):
-    line = f"{QUOTED_COMMAND} {words}"
-    if IS_INSTALLED_IN_TEMPORARY_FOLDER:
-        is_approved = False
-    request = {"command": shlex.join(["/bin/sh", "-c", line]), "proposedExecpolicyAmendment": rule}
-    assert (find_refusal(request, os.environ, "/work/space") is None) is is_approved
+def test_helper_of_an_earlier_release_gets_only_the_approvals_of_a_task(monkeypatch, row, words, code):
+    monkeypatch.setenv("SOT_WORKSPACE_ID", row)
+    command = [sys.executable, "-P", "-m", "sot_tui.hooks.task_permission"]
+    result = subprocess.run(command, input=f"{QUOTED_COMMAND} {words}", text=True, capture_output=True, check=False)
+    assert (result.returncode, result.stderr) == (1 if IS_INSTALLED_IN_TEMPORARY_FOLDER else code, "")
 
 
 def test_codex_is_briefed_after_the_users_own_instructions(home, tmp_path):
@@ -243,18 +240,6 @@ def test_codex_is_not_briefed_if_the_users_own_instructions_cannot_be_read(home,
     (tmp_path / "codex/config.toml").write_text('developer_instructions = "Be brief."\nnot TOML')
     arguments = row_setup.build_launch_arguments(home, catalog.BUILT_IN["codex"], os.environ, str(tmp_path))
     assert arguments == ("-c", "check_for_update_on_startup=false")
-
-
-@pytest.mark.parametrize(("row", "is_planned"), [("ws-tax", True), ("ws-by-hand", False)])
-def test_message_command_inside_the_sandbox_says_how_to_send(home, monkeypatch, capfd, row, is_planned):
-    monkeypatch.setenv("SOT_WORKSPACE_ID", row)
-    monkeypatch.setattr(program, "stable_executable_path", lambda _: "/opt/bin/sot-tui")
-    monkeypatch.setenv(SANDBOX_VARIABLE, "1")
-    assert task_permission.explain_failure_in_sandbox(home, os.environ, ["send", "@vat", "hi"]) is None
-    monkeypatch.setattr(os, "access", lambda _, mode, **__: mode != os.W_OK)
-    assert cli.main(["send", "@operator", "Done"])
-    assert ("run `sot-tui send …` again, alone in its own call" in capfd.readouterr().err) is is_planned
-    assert ("alone in its own call" in task_briefing.build_own_briefing(home, os.environ, "claude")) is is_planned
 
 
 @pytest.mark.parametrize("project", ["shop", "customer-portal-api", "a-project-with-a-very-long-name-indeed"])

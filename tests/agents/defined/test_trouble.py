@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.agents import limit_messages, poll_command
+from sot_tui.agents import limit_messages
 from sot_tui.agents.report import ERROR, FILE, IDLE, REPORT, StatusReport
 from sot_tui.agents.sessions.seen_turns import LastSeenTurnTimes
 from sot_tui.agents.sessions.session import Session
@@ -28,14 +28,3 @@ def test_overload_passes_and_a_refusal_does_not(start):
 def test_turn_for_mail_is_a_result_only_with_a_report_and_hides_no_earlier_one(seen_at, answer, is_unseen):
     session = Session("pi", "c1", is_mail_turn=True, prompted_at=10, finished=30, answer_end=answer)
     assert LastSeenTurnTimes(seen_at, {}).has_unseen_turn(session) == is_unseen
-
-
-@pytest.mark.parametrize(("state", "is_allowed"), [("/home/ann/state", True), ("/src/shop/state", False)])
-def test_wake_command_is_allowed_beside_a_projects_tools_unless_the_agent_could_replace_it(
-    monkeypatch, state, is_allowed
-):
-    monkeypatch.setattr(poll_command.program, "stable_executable_path", lambda _: "/opt/sot-tui")
-    environ = {"XDG_STATE_HOME": state}
-    environ["PATH"] = f"{poll_command.get_script_folder(environ)}:/src/shop/.venv/bin"
-    allowed = poll_command.list_auto_approvable_poll_commands(environ, "/src/shop")
-    assert allowed == ["/opt/sot-tui poll"] + ["comm-poll.sh"] * is_allowed

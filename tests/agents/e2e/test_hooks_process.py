@@ -181,7 +181,7 @@ def test_agent_is_told_to_deny_a_subagent_the_use_of_mail(box: CliSandbox) -> No
 def test_joined_agent_is_told_who_it_is_at_session_start(hooked: CliSandbox) -> None:
     code, out, err = run(hooked, "session-start")
     assert (code, err) == (0, b"")
-    assert out.startswith(b"You are @alpha-box on sot-comm")
+    assert out.startswith(b"You are @alpha-box, ")
 
 
 # -- what is wrong ----------------------------------------------------------------------------------------------------

@@ -40,6 +40,14 @@ def test_asker_gets_the_intended_answer_from_a_number_words_or_free_text(machine
     assert not list(machine.folder.glob("comm/read/*.cursor"))
 
 
+@pytest.mark.parametrize(("conversation", "is_told"), [("c1", True), ("", False)])
+def test_ask_prints_only_the_id_and_tells_an_agent_that_the_answer_wakes_it(pair, monkeypatch, conversation, is_told):
+    monkeypatch.setenv("CLAUDE_CODE_SESSION_ID", conversation)
+    asked = pair[0].run("ask", "@b", "which branch?")
+    assert re.fullmatch(rf"{questions.ID_PATTERN}\n", asked.stdout)
+    assert ("wakes you" in asked.stderr) is is_told
+
+
 @pytest.mark.usefixtures("pair")
 def test_refusal_that_callers_handle_has_a_code(machine):
     def send_as_user(to):

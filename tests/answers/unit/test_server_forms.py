@@ -2,15 +2,13 @@
 
 import pytest
 
-from sot_tui.agents import poll_command
 from sot_tui.agents.channels import server_forms
 from sot_tui.agents.channels.request_form import ReplyToAgentRequest
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_from_codex_request
-from sot_tui.agents.doors import own_server, server_companion
+from sot_tui.agents.doors import own_server
 
 NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
 ADD = {"path": "/p/new", "kind": {"type": "add"}, "diff": "one\n--- two\n"}
-POLL = {"command": "/bin/sh -c 'sot-tui poll'", "proposedExecpolicyAmendment": ["sot-tui", "poll"]}
 
 
 def rule(*words):
@@ -132,60 +130,6 @@ def test_request_that_cannot_be_represented_is_shown_without_answers(method, par
 def test_codex_request_that_cannot_be_shown_can_only_be_refused(method, params, changes):
     form = server_forms.form_from_codex_request(method, params, changes)
     assert (form.options, bool(form.refusal)) == ((), True)
-
-
-@pytest.mark.guard
-def test_codex_helper_approves_only_a_plain_mail_read(monkeypatch):
-    requests = [
-        (server_forms.COMMAND, POLL),
-        (server_forms.EDIT, POLL),
-        (server_forms.COMMAND, {**POLL, "command": "/bin/sh -c 'make'"}),
-        (server_forms.COMMAND, {**POLL, "command": "'"}),
-        (server_forms.COMMAND, {**POLL, "command": "myshell -c 'sot-tui poll'"}),
-        (server_forms.COMMAND, {**POLL, "environmentId": "cloud"}),
-        (server_forms.COMMAND, {**POLL, "networkApprovalContext": {"host": "example.com"}}),
-    ]
-    messages = [{}, *({"id": at, "method": method, "params": params} for at, (method, params) in enumerate(requests))]
-    messages += [
-        {"method": "thread/status/changed", "params": {"status": {"activeFlags": flags}}}
-        for flags in (["waitingOnApproval"], [])
-    ]
-    sent = []
-
-    class Server:
-        def __init__(self, *_):
-            pass
-
-        set_deadline = connect = __init__
-
-        def send(self, **message):
-            sent.append(message)
-
-        def receive(self):
-            if not messages:
-                raise OSError("closed")
-            return messages.pop(0)
-
-    monkeypatch.setenv("SHELL", "myshell")
-    monkeypatch.setattr(server_companion, "WebSocket", Server)
-    monkeypatch.setattr(poll_command, "list_auto_approvable_poll_commands", lambda *_: ["sot-tui poll"])
-    server_companion._run_codex_server_helper("unused")
-    assert [message["id"] for message in sent if "result" in message] == [0]
-    assert sent[-1]["method"] == "thread/unsubscribe"
-
-
-@pytest.mark.guard
-@pytest.mark.parametrize("folder", ["/shop/.venv/bin", "/shop/node_modules/.bin", "/tmp/tools", "bin", ""])
-def test_codex_helper_approves_only_the_full_path_behind_a_folder_that_codex_can_write(monkeypatch, folder):
-    def find_refusal(line):
-        request = {**POLL, "command": f"/bin/sh -c '{line}'"}
-        return server_companion.find_refusal(request, {"PATH": f"{folder}:/own"}, "/shop")
-
-    monkeypatch.setattr(poll_command.program, "stable_executable_path", lambda _: "/own/sot-tui")
-    assert find_refusal("/own/sot-tui poll") is None
-    for line in poll_command.BY_NAME:
-        assert find_refusal(line) == "the program must be named /own/sot-tui"
-        assert not poll_command.needs_full_path(line, {"PATH": f"{folder}:/own"}, workspace="/own")
 
 
 @pytest.mark.guard

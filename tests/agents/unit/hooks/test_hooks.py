@@ -14,7 +14,7 @@ from sot_tui.caller.entry_updates import StatusUpdate, apply_status_updates
 from sot_tui.caller.joining import JoinRequest
 from sot_tui.comm import facts
 from sot_tui.comm.registry_lock import RegistryLockTimeout
-from sot_tui.hooks import heartbeat, hook_events
+from sot_tui.hooks import heartbeat, hook_events, task_briefing
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.joined_session import KEY, MAIL, JoinedSession
 
@@ -252,15 +252,15 @@ def test_hooks_stamp_and_leave_nothing_for_a_session_that_is_not_an_agent(
 
 
 def greet(session: FakeSession, source: str) -> str:
-    return start.join_and_build_instructions(
-        session.home, session.who_am_i(), session.environ, str(session.cwd), source
-    )
+    joined = start.join_at_start(session.home, session.who_am_i(), session.environ, str(session.cwd), source)
+    greeting = task_briefing.build_own_briefing(session.home, session.environ, "claude", joined.handle)
+    return "\n".join((*joined.lines, greeting))
 
 
 @pytest.mark.parametrize("source", ["startup", "resume", "clear", "compact", ""])
 def test_session_joined_outside_a_row_is_told_who_it_is_at_start(session: JoinedSession, source: str) -> None:
     session.register(dialog="d", stop_at=session.timestamp_ago(0), note="n")
-    assert greet(session, source).startswith("You are @h on sot-comm")
+    assert greet(session, source).startswith("You are @h, ")
     gone = source not in {"clear", "compact"}
     assert ({"dialog", "stop_at"} & set(session.own_entry) == set()) is gone
     assert session.own_entry["note"] == "n"
@@ -277,7 +277,7 @@ def test_start_outside_a_row_says_and_joins_nothing_for_a_session_that_is_not_an
 def test_session_in_a_row_joins_at_start(comm_home: Path, source: str) -> None:
     session = FakeSession(comm_home.parent).in_row("ws-1")
     text = greet(session, source)
-    assert "BOOTSTRAP-ARM handle=alpha-Box-A identity=ok WAKE: daemon\nYou are @alpha-Box-A on sot-comm" in text
+    assert ("You are @alpha-Box-A, " in text, "BOOTSTRAP" in text, "inbox" in text) == (True, False, False)
     assert session.agents()["alpha-Box-A"]["workspace_id"] == "ws-1"
 
 
@@ -294,7 +294,7 @@ def test_declared_wait_outlasts_a_restart_of_the_same_conversation(comm_home, so
 def test_row_that_may_not_join_is_told_why_at_start(comm_home: Path) -> None:
     session = FakeSession(comm_home.parent).in_row("ws-1").write_self_file("x\nrepo=other\nroot=/elsewhere\n")
     text = greet(session, "startup")
-    assert text.startswith("BOOTSTRAP-ARM handle=none identity=FAIL WAKE: n/a\n")
+    assert "You are @" not in text
     assert "REFUSED: " in text
 
 

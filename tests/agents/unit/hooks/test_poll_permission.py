@@ -1,15 +1,20 @@
 """Which commands a hook approves as a plain read of mail."""
 
 import os
+import shlex
+from pathlib import Path
+from unittest import mock
 
 import pytest
 
-from sot_tui.agents import poll_command
-from sot_tui.base import paths, program
+from sot_tui.agents import trusted_program
+from sot_tui.agents.trusted_program import WritableFolders
+from sot_tui.base.program import executable_path
 from sot_tui.hooks import poll_permission
 from sot_tui.hooks.hook_input import HookInput
 
 pytestmark = pytest.mark.guard
+FULL_PATH = shlex.quote(executable_path())
 
 
 @pytest.mark.parametrize(
@@ -29,36 +34,30 @@ def test_only_a_plain_poll_by_the_main_agent_is_approved(fields, is_approved):
 
 
 @pytest.mark.parametrize(
-    ("path", "variables", "names"),
+    ("fields", "program", "is_approved"),
     [
-        ("/own:/state/sot/tui/bin", {}, ["sot-tui poll", "comm-poll.sh"]),
-        ("/own:/state/sot/tui/bin", {program.BIN_VARIABLE: "/other/sot-tui"}, ["sot-tui poll"]),
-        ("/own:/other", {}, ["sot-tui poll"]),
-        ("/other:/own", {}, []),
-        ("bin:/own", {}, []),
-        ("/project/bin:/own", {}, []),
+        ({"permission_mode": "plan"}, FULL_PATH, True),
+        ({"permission_mode": "plan"}, "sot-tui", False),
+        ({"permission_mode": "plan", "agent_id": "a"}, FULL_PATH, False),
+        ({"permission_mode": "default"}, FULL_PATH, False),
     ],
 )
-def test_poll_by_name_is_not_allowed_if_it_could_run_another_program(monkeypatch, path, variables, names):
-    environ = {"HOME": "/nowhere", "XDG_STATE_HOME": "/state", "PATH": path, **variables}
-    script = f"{paths.tui_state_folder(environ)}/bin/comm-poll.sh"
-    installed = {"/own/sot-tui", "/other/sot-tui", "/other/comm-poll.sh", script}  # a real folder may be below /tmp
-    monkeypatch.chdir("/")
-    monkeypatch.setattr(program, "stable_executable_path", lambda _: "/own/sot-tui")
-    monkeypatch.setattr(program, "find_on_path", lambda name, env: "".join(installed & {f"{env['PATH']}/{name}"}))
-    assert poll_command.list_auto_approvable_poll_commands(environ, "/project") == ["/own/sot-tui poll", *names]
-    assert poll_command.list_auto_approvable_poll_commands(environ, "/own") == []
+def test_dialog_is_answered_only_where_claude_code_ignores_our_approval(
+    comm_home, tmp_path, monkeypatch, fields, program, is_approved
+):
+    monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-1")
+    monkeypatch.setenv("SOT_WORKSPACE_ROOT", str(tmp_path))
+    comm_home.mkdir()
+    event = HookInput({"tool_name": "Bash", "tool_input": {"command": f"{program} poll"}, **fields})
+    assert bool(poll_permission.build_dialog_approval(event, os.environ, "claude")) == is_approved
 
 
-def test_poll_is_not_allowed_if_a_link_leads_into_the_workspace(monkeypatch):
-    links = {"/own/sot-tui": "/real/project/sot-tui", "/project": "/real/project"}
-    with monkeypatch.context() as patch:  # a real folder may be below /tmp
-        patch.setattr(program, "stable_executable_path", lambda _: "/own/sot-tui")
-        patch.setattr(os.path, "realpath", lambda path: links.get(path, path))
-        allowed = poll_command.list_auto_approvable_poll_commands({"PATH": "/own"}, "/project")
-    assert allowed == []
-
-
-def test_poll_command_quotes_a_path_with_shell_characters(monkeypatch):
-    monkeypatch.setattr(program, "stable_executable_path", lambda _: "/my tools/sot-tui")
-    assert poll_command.build_absolute_poll_command({}) == "'/my tools/sot-tui' poll"
+def test_poll_is_rewritten_to_the_launcher_if_python_would_load_the_projects_code(tmp_path):
+    environ = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "SOT_WORKSPACE_ROOT": "/shop", "PYTHONPATH": "/shop/src"}
+    launcher = Path(trusted_program.get_launcher_path(environ))
+    launcher.parent.mkdir(parents=True)
+    launcher.touch()
+    event = HookInput({"tool_name": "Bash", "tool_input": {"command": "comm-poll.sh"}})
+    with mock.patch.object(trusted_program, "find_writable_folders", return_value=WritableFolders(("/shop",))):
+        approval = poll_permission.build_auto_approval(event, environ)
+    assert approval["hookSpecificOutput"]["updatedInput"]["command"] == f"{launcher} poll"

@@ -25,7 +25,7 @@ COMMANDS = re.findall(r"sot-tui ([a-z-]+)((?: +(?:--[a-z]+|'[^']*'|@?[A-Za-z.-]+
 
 
 def test_skill_explains_how_to_send_poll_declare_and_join() -> None:
-    assert {"send", "poll", "status", "join", "list", "context", "worktree-new"} <= {verb for verb, _ in COMMANDS}
+    assert {"send", "poll", "status", "join", "list", "worktree-new"} <= {verb for verb, _ in COMMANDS}
 
 
 @pytest.mark.parametrize(("verb", "words"), COMMANDS)

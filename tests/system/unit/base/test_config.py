@@ -44,6 +44,7 @@ def test_every_key_can_be_set_from_the_file() -> None:
         'clear_dead_locks = "auto"\nleave_key = "f2"\nsecond_leave_key = ""\nnext_need_key = "f3"\n'
         'on_leave = "never"\nquiet_hours = "22:00-07:30"\nquiet_blocked = true\nrecordings = false\n'
         "tab_status = false\nmax_working = 2\nauto_continue = true\ncheck_secs = 60\ntime_limit = 600\n"
+        "auto_approve_messages = false\n"
         'osc = "777"\nbell = true\nagent_folders = "~/x"\nviewer = "tig"\ncommand_secs = 5\n'
         'phone_allow = ["just test", "git add *"]\n' + "".join(f'{name} = "true"\n' for name in config.ON_CHANGE),
         EDITOR="x",
