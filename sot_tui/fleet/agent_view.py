@@ -298,7 +298,7 @@ class AgentView(_AgentParts):
 
     def has_unseen_result(self, now: float) -> bool:
         """Return whether it has finished work that the user has not viewed, whether or not a hook has recorded that."""
-        is_unrecorded = self.entry.state in {None, State.IDLE}
+        is_unrecorded = self.entry.state in {None, State.IDLE} or self.evidence.is_entry_outdated
         return self.entry.is_done or (is_unrecorded and self.status(now).reported is State.DONE)
 
     @property
@@ -348,6 +348,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         row.phase if row.is_agent else "",
         row.started_at,
         row.stop_reason,
+        session.report_line if agent.session else row.answer_end,
     )
 
 

@@ -1,10 +1,10 @@
 """Works out an agent's state, such as working or done. `derive_agent_state` is the only place that decides it.
 
 These cases are tried in order: the process has ended; a dialog is open; the turn failed; the agent is working; the turn
-was interrupted; the turn has ended (the registry entry may add detail); only the registry entry has a state; the
-program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state `limited`. An open
-question by mail gives `blocked`. A registered agent with no recent heartbeat is `stale`, unless it was just started, or
-its session or terminal provides evidence. No state defaults to idle.
+was interrupted; the turn has ended (the registry entry or the answer's report line may add detail); only the registry
+entry has a state; the program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state
+`limited`. An open question by mail gives `blocked`. A registered agent with no recent heartbeat is `stale`, unless it
+was just started, or its session or terminal provides evidence. No state defaults to idle.
 
 When sources disagree, status reports that the agent sends to its terminal win, then its session files, then the text on
 its screen. No I/O: the current time is an argument.
@@ -34,6 +34,7 @@ from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.planned.conditions import DAY_SECS
 from sot_tui.fleet.values import DOUBT_SECS, MAIL, PendingAgentRequest, RegistryEntry, State
 
@@ -112,6 +113,14 @@ class AgentStateInputs(NamedTuple):
     """When the row's program was last started; None if unknown."""
     stop_reason: str = ""
     """Why sot-tui stopped the agent's turn; empty if it did not."""
+    report_line: str = ""
+    """As in `Session`. For an agent without a log, the end of the answer on its screen."""
+
+    @property
+    def is_entry_outdated(self) -> bool:
+        """Whether a report line is newer than the status in the registry. Only hooks would have recorded it there."""
+        written = parse_timestamp(self.entry.status_at)
+        return written is not None and written < int(self.session.reported_at)  # timestamps have whole seconds
 
     @property
     def status_note(self) -> str:
@@ -142,7 +151,7 @@ class DerivedAgentState(NamedTuple):
     agent_text: str = ""
     """The part of the summary that is the agent's own text."""
     fact: str = ""
-    """The registry fact that determined the state."""
+    """The registry fact that determined the state, or that hooks would have made of the report line."""
     unsure: bool = False
     """The source cannot distinguish working from waiting for a permission."""
     until: float = 0.0
@@ -157,6 +166,8 @@ class DerivedAgentState(NamedTuple):
     """The agent is said to be working, but only by an old registry entry or an unsure guess."""
     is_passing: bool = False
     """The agent's own definition says that its error is worth another try."""
+    is_from_answer: bool = False
+    """The question or the wait was read from the answer's report line, and no hook has recorded it."""
 
     @property
     def reported(self) -> State:
@@ -165,7 +176,7 @@ class DerivedAgentState(NamedTuple):
 
     @property
     def is_at_dialog(self) -> bool:
-        """Whether the agent waits for the user at a dialog, and not with a question recorded in the registry."""
+        """Whether the agent waits for the user at a dialog, and not with a question that has ended its turn."""
         return self.state is State.BLOCKED and self.fact != "question"
 
     @property
@@ -497,16 +508,19 @@ def _derive_working_state(
 def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusReport) -> DerivedAgentState:
     """Derive an agent's state after its turn has ended.
 
-    A state in its registry entry, such as an open question, takes precedence. Otherwise the state is IDLE, with one
-    exception: a turn that no hook recorded is DONE if the agent reports so, or if the user has not seen its answer.
+    A question or a wait takes precedence, whether its registry entry or only its report line has that. Otherwise the
+    state is IDLE, with one exception: a turn that no hook recorded is DONE if the agent reports so, or if the user has
+    not seen its answer.
     """
+    if evidence.is_entry_outdated:
+        evidence = evidence._replace(entry=NO_ENTRY)
     session = evidence.session
     has_result = report.state == DONE or session.unseen
     state = State.DONE if has_result and not _have_hooks_recorded_latest_turn(evidence) else State.IDLE
     reported_text = "" if report.parts else report.summary
     summary = _summarize_answer(session) or reported_text or evidence.status_note
     since = session.finished if session.unseen else report.since
-    verdict = _derive_state_from_registry(evidence, report.source)
+    verdict = _derive_state_from_registry(evidence, report.source) or _derive_state_from_report_line(evidence, report)
     if verdict is None:
         verdict = DerivedAgentState(state, summary, report.source, since or None, report.summary)
     servers = [f"serving on port {part.port}" for part in report.parts if part.port]
@@ -517,7 +531,24 @@ def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusRepor
 
 
 def _summarize_answer(session: Session) -> str:
-    return endings.get_headline(session.answer_end) or session.answer
+    # A task keeps its question as its ending, but a later report has taken that off the agent's line.
+    ending = session.report_line if endings.is_reported_question(session.answer_end) else ""
+    return endings.get_headline(ending or session.answer_end) or session.answer
+
+
+def _derive_state_from_report_line(evidence: AgentStateInputs, report: StatusReport) -> DerivedAgentState | None:
+    """Return the state that hooks would have recorded for a report line which asks or waits, or None."""
+    line = find_report(evidence.report_line)
+    if line is None or not (line.asks or line.waits):
+        return None
+    since = evidence.session.reported_at or report.since
+    entry = evidence.entry
+    # A status that was set later has replaced the line. Joining again, as after a restart, only renews the timestamp.
+    if entry.status_at != entry.joined and (parse_timestamp(entry.status_at) or 0.0) > since:
+        return None
+    state, fact = (State.BLOCKED, "question") if line.asks else (State.WAITING, "waiting")
+    summary = line.headline or evidence.session.answer
+    return DerivedAgentState(state, summary, report.source, since or None, fact=fact, is_from_answer=True)
 
 
 def _have_hooks_recorded_latest_turn(evidence: AgentStateInputs) -> bool:

@@ -326,7 +326,7 @@ def build_agent_list_entry(
     phase = task.phase if task else None
     need = get_reason_agent_needs_user(fleet, decided, now)
     why = need.why if need else None
-    # A question at the end of a turn is listed like the same result of an agent without hooks.
+    # A task that ends with a question has a result to review, so it is listed with the other results.
     if has_ended_with_question(agent, now) and why is not AttentionReason.PROPOSAL:
         state = State.DONE if why else State.IDLE
         why = AttentionReason.DONE if why else None

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import REPORT, SCREEN, TITLE
+from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
@@ -192,10 +193,13 @@ def _should_push_without_hook(
     has_hooks = bool(definition.push_hooks) and (has_local_session or agent.entry.state is not None)
     if session.row and agent.is_bare_session:
         return False  # its row is not listed yet, or belongs to another engine
-    ends_turn = need.why is AttentionReason.DONE or agent.status(now).fact == "question"
+    status = agent.status(now)
+    ends_turn = need.why is AttentionReason.DONE or status.fact == "question"
     if ends_turn and is_pushed_with_check(fleet, agent):
         return _is_unchecked_question(agent, need, now)
-    if need.why is AttentionReason.DONE:
+    has_reported_question = status.is_from_answer or endings.is_reported_question(session.report_line)
+    asks_in_report = need.why is AttentionReason.BLOCKED and ends_turn and has_reported_question
+    if need.why is AttentionReason.DONE or asks_in_report:
         # The Stop hook held its push back for background work, so no hook will report this turn.
         if any(since - part.since < COMMAND_SECS for part in evidence.best_status_report.parts):
             return True
@@ -205,7 +209,7 @@ def _should_push_without_hook(
         # These dialogs appear before the agent has loaded its hooks.
         is_before_hooks = evidence.screen.kind in {"trust", "api-key", "login"}
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
-    if need.why is AttentionReason.ERROR and agent.status(now).is_temporary_stop:
+    if need.why is AttentionReason.ERROR and status.is_temporary_stop:
         return is_old_enough  # a retry may be about to be queued
     return need.why in {
         AttentionReason.ERROR,

@@ -30,7 +30,7 @@ from sot_tui.agents.sessions.session import (
 )
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, compute_capped_percent
 from sot_tui.agents.transcripts import events
-from sot_tui.agents.transcripts.summaries import wording
+from sot_tui.agents.transcripts.summaries import endings, wording
 from sot_tui.agents.transcripts.summaries.summary import (
     EMPTY,
     ConversationSummary,
@@ -207,11 +207,12 @@ def _apply_turn_end(summary: ConversationSummary, payload: object, now: float) -
     error = get_nested_text(payload, "error", "message")
     if error:
         return summary.with_turn_failed(wording.extract_error_message(error), now)
-    return (
-        summary.with_turn_started_if_idle(now)
-        .with_assistant_message(get_nested_text(payload, "last_agent_message"), now)
-        .with_turn_finished(now)
-    )
+    summary = summary.with_turn_started_if_idle(now)
+    # The record repeats the last message. Its time is after the Stop hook's, so it must not date a report line again.
+    answer = string_or_empty(get_nested_value(payload, "last_agent_message"))
+    if endings.quote_ending(answer) != summary.answer_end:
+        summary = summary.with_assistant_message(answer, now)
+    return summary.with_turn_finished(now)
 
 
 def _apply_response_item(summary: ConversationSummary, kind: str, item: object, now: float) -> ConversationSummary:

@@ -583,6 +583,8 @@ def _add_details_from_codex_log(served: Session, logged: Session | None) -> Sess
         activity="" if report.state == IDLE else logged.activity,
         answer=logged.answer,
         answer_end=logged.answer_end,
+        report_line=logged.report_line,
+        reported_at=logged.reported_at,
         finished=logged.finished if report.state == IDLE else 0.0,
         turn_started=logged.turn_started,
         answered_at=logged.answered_at,

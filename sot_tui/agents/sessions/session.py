@@ -110,6 +110,10 @@ class Session(NamedTuple):
     """Like `finished`, but also if an earlier process ran the turn."""
     is_upkeep_turn: bool = False
     """One of our prompts about the branch, such as to resolve a conflict, has started the last turn."""
+    report_line: str = ""
+    """The report line that stands: that of the last turn, or else an earlier question that no prompt has answered."""
+    reported_at: float = 0.0
+    """When the agent last wrote a report line, whether or not that still stands; 0 if unknown."""
 
 
 def drop_future_start(started_at: float, now: float) -> float:

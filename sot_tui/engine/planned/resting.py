@@ -185,4 +185,4 @@ class FinishedAgentStopper:
         finished_at = get_turn(agent, self._clock.now()).mark.stamp or self._clock.now()
         end = get_turn_end(agent, self._clock.now())
         bare = Session(agent.kind, "", agent.work_folder, row=agent.workspace_id, finished=finished_at)
-        return bare._replace(answer=end.answer, answer_end=end.answer_end)
+        return bare._replace(answer=end.answer, answer_end=end.answer_end, report_line=end.answer_end)

@@ -18,14 +18,14 @@ _UNFINISHED = frozenset({State.WORKING, State.BLOCKED, State.ERROR, State.LIMITE
 
 
 def has_ended_with_question(agent: AgentView, now: float) -> bool:
-    """Return whether a planned task is blocked only by the question in its report, which its hooks have recorded.
+    """Return whether a planned task is blocked only by the question in its report.
 
-    Its turn has ended normally, as that of an agent without hooks. So its work is checked, and can be accepted.
+    Its turn has ended normally. So its work is checked, and can be accepted.
     """
     status = agent.status(now)
     if not agent.task or status.reported is not State.BLOCKED or status.fact != "question":
         return False
-    return endings.is_reported_question(agent.evidence.session.answer_end)
+    return status.is_from_answer or endings.is_reported_question(agent.evidence.session.answer_end)
 
 
 def is_turn_unfinished(agent: AgentView, now: float) -> bool:

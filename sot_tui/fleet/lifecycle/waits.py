@@ -42,7 +42,7 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
     if asked := list_awaited_questions(fleet, agent):
         return Finding(Cause.ANSWER, f"@{asked[0].to}: {asked[0].title}", asked[0].since)
     # The registry keeps a wait when its agent ends, and also when the user prompts it to go on.
-    declared = agent.entry.waiting
+    declared = None if agent.evidence.is_entry_outdated else agent.entry.waiting
     if declared is not None and declared[:QUESTION_CHARS] != agent.link.answered_wait:
         return Finding(Cause.WAIT, declared, status.since)
     # The log shows the end of a turn before its hook has recorded the wait, and an agent may have no hooks.

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from sot_tui.base.clock import is_within
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
+from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase, get_task_status
 from sot_tui.fleet.status.display import build_display_status
@@ -49,6 +51,8 @@ def check_whether_turn_has_ended(
         return TurnWaitStatus(words)
     if task and task.cause is Cause.DEAD_END:
         return TurnWaitStatus(words, "blocked", task.reason)
+    if _is_answer_unread(agent, now):
+        return TurnWaitStatus(words)
     is_wait_over = task is not None and status.state is State.WAITING and task.phase is not Phase.WORKING
     if is_wait_over or (is_between_turns(agent, now) and not (awaits_reply or turn_is_due)):
         queue = agent.queue
@@ -60,6 +64,15 @@ def check_whether_turn_has_ended(
     is_about_to_work = turn_is_due and not has_dialog
     outcome = None if is_about_to_work or is_retried else _STOPPED.get(status.state)
     return TurnWaitStatus(words, outcome, status.summary)
+
+
+def _is_answer_unread(agent: AgentView, now: float) -> bool:
+    """Return whether only its terminal has shown the end of a turn so far. The answer in its log may ask or wait."""
+    status = agent.status(now)
+    session = agent.evidence.session
+    if status.state is not State.DONE or status.fact or not session.transcript:
+        return False
+    return not session.finished and is_within(now, status.since, SETTLE_SECS)
 
 
 def include_check(turn: TurnWaitStatus, fleet: Fleet, agent: AgentView, now: float) -> TurnWaitStatus:

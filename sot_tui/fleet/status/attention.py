@@ -87,7 +87,7 @@ def capture_state_for_snooze(agent: AgentView) -> AgentStateWhenSnoozed:
     """Record the agent's state, mail and pull request feedback. The snooze ends when any of them changes."""
     status = derive_lasting_state(agent.evidence)
     entry = agent.entry
-    if status.source in {REGISTRY, NONE} or status.fact:
+    if status.source in {REGISTRY, NONE} or (status.fact and not status.is_from_answer):
         state = entry.state.value if entry.state else ""
         stamp = entry.status_at
     else:

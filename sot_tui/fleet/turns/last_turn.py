@@ -130,7 +130,8 @@ def _follow_reports(agent: AgentView, now: float) -> AgentTurn:
     is_new = not had_log and reported.stamp != last.mark.stamp
     if is_new and status.reported in _FAILURES:
         return AgentTurn(TurnState.STOPPED, reported)
-    if is_new and status.reported is State.DONE and not agent.session:
+    has_result = status.reported is State.DONE or status.is_from_answer
+    if is_new and has_result and not agent.session:
         return AgentTurn(TurnState.FINISHED, reported)
     return _with_state(last, TurnState.FINISHED) if _reports_done(agent, now) else last
 
@@ -157,10 +158,12 @@ def _with_state(turn: AgentTurn, state: TurnState) -> AgentTurn:
 
 
 def _reports_done(agent: AgentView, now: float) -> bool:
-    state = agent.status(now).reported
-    if state is State.BLOCKED or _has_stopped_short(agent, now):
+    status = agent.status(now)
+    if _has_stopped_short(agent, now):
         return False
-    return state is State.DONE or agent.entry.is_done
+    if status.reported is State.BLOCKED:
+        return status.is_from_answer
+    return status.reported is State.DONE or status.is_from_answer or agent.entry.is_done
 
 
 def _has_stopped_short(agent: AgentView, now: float) -> bool:

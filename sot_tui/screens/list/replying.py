@@ -108,4 +108,6 @@ def _find_question_answerable_by_mail(machine_state: MachineState, line: AgentLi
     if line.why is not AttentionReason.BLOCKED or not line.agent.is_registered:
         return ""
     verdict = line.agent.status(machine_state.now())
-    return verdict.summary if verdict.fact == "question" or not line.agent.accepts_prompts else ""
+    # Only a prompt shows in an agent's log as the user's, and so closes a question that was read from there.
+    is_recorded = verdict.fact == "question" and not verdict.is_from_answer
+    return verdict.summary if is_recorded or not line.agent.accepts_prompts else ""

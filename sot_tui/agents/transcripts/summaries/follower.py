@@ -93,7 +93,10 @@ class TranscriptFollower:
             before = summary if start == offset else summary.with_turn_started(0.0)
             newer = summarise_records(data, log, before)
             lacks_start = self.needs_turn_starts and size <= READ_BYTES and not newer.turn_started
-            if start == offset or not lengths or (log.is_complete(newer) and not lacks_start):
+            # A question outlasts the turns that mail begins, so it may be further back.
+            may_lack_question = newer.is_mail_turn and not (newer.prompted_at or newer.reported_at)
+            is_enough = log.is_complete(newer) and not (lacks_start or may_lack_question)
+            if start == offset or not lengths or is_enough:
                 end = start + len(data)
                 return _TranscriptReadState(version, end, self._read_bytes_before_offset(descriptor, end), newer)
 

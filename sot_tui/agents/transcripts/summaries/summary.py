@@ -11,6 +11,7 @@ from sot_tui.agents.transcripts import events, senders, tags
 from sot_tui.agents.transcripts.summaries import endings, wording
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
+from sot_tui.comm.report_line import find_report
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -80,6 +81,11 @@ class ConversationSummary(NamedTuple):
     """Whether news of the agent's own background work started the last turn. Its answer is a result, unlike mail's."""
     is_upkeep_turn: bool = False
     """Whether one of our prompts about the branch, such as to resolve a conflict, started the last turn."""
+    is_under_way: bool = False
+    """The last turn has had a prompt or a step of the agent's, so mail that comes now has not started it."""
+    report_line: str = ""
+    reported_at: float = 0.0
+    """These two are as in `Session`."""
 
     @property
     def ending(self) -> str:
@@ -130,6 +136,8 @@ class ConversationSummary(NamedTuple):
             activity=self.current_activity_text if is_active else "",
             answer=answer,
             answer_end=self.ending if answer else "",
+            report_line=self.report_line if is_done or endings.is_reported_question(self.report_line) else "",
+            reported_at=self.reported_at,
             finished=self.since if is_done and is_current else 0.0,
             answered_at=self.since if is_done else None,
             turn_started=self.turn_started if is_current else 0.0,
@@ -148,6 +156,7 @@ class ConversationSummary(NamedTuple):
 
     def with_turn_started(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
+        is_still_asking = endings.is_reported_question(self.report_line) and not self.has_asked_by_mail
         return self._replace(
             turn=WORKING,
             since=now,
@@ -161,7 +170,9 @@ class ConversationSummary(NamedTuple):
             is_mail_turn=False,
             is_notified_turn=False,
             is_upkeep_turn=False,
+            is_under_way=False,
             has_asked_by_mail=False,
+            report_line=self.report_line if is_still_asking else "",
             earlier_prompt_at=self.prompted_at,
             earlier_ending="" if self.has_asked_by_mail else self.ending,
         )
@@ -176,14 +187,18 @@ class ConversationSummary(NamedTuple):
 
     def with_turn_held_for_mail(self, now: float) -> ConversationSummary:
         """Go on after an answer, because our Stop hook has found mail. A report in that answer still counts."""
-        return self.with_turn_started(now)._replace(is_mail_turn=True, answer_end=self.answer_end)
+        held = self.with_turn_started(now)
+        return held._replace(is_mail_turn=True, answer_end=self.answer_end, report_line=self.report_line)
 
     def with_user_message(self, parts: list[str]) -> ConversationSummary:
         """Record what has started the running turn: mail, a notification or a prompt."""
         summary = self._replace(command=None)
         if events.is_mail(parts):
-            return summary._replace(is_mail_turn=True)
+            # A notice that is steered into a running turn leaves that turn to whoever began it.
+            return summary if self.is_under_way else summary._replace(is_mail_turn=True)
         typed = events.event_from_prompt(parts)[1]
+        if typed:
+            summary = summary._replace(is_under_way=True, answer_end="", report_line="")
         if BRANCH_UPKEEP_PROMPT.match(typed):
             return summary._replace(is_mail_turn=False, is_upkeep_turn=True)
         if typed:
@@ -210,9 +225,10 @@ class ConversationSummary(NamedTuple):
         if not message:
             return self
         summary = self.with_turn_started_if_idle(now)
-        return summary._replace(
-            answer=message, last_step=message, answer_end=endings.quote_ending(markdown, summary.answer_end)
-        )
+        ending = endings.quote_ending(markdown, summary.answer_end)
+        if find_report(markdown):
+            summary = summary._replace(report_line=ending, reported_at=now)
+        return summary._replace(answer=message, last_step=message, answer_end=ending, is_under_way=True)
 
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Return the summary with a new tool call added to the calls that have no result yet."""
@@ -230,7 +246,7 @@ class ConversationSummary(NamedTuple):
     def with_pending_tool_call(self, call: PendingToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
         summary = self.with_turn_started_if_idle(call.since).with_tool_result(call.id, call.since)
-        return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="")
+        return summary._replace(calls=(*summary.calls, call)[-_MAX_CALLS:], last_step="", is_under_way=True)
 
     def with_tool_result(self, call_id: str, now: float) -> ConversationSummary:
         """Return the summary with a finished tool call removed from the calls that await a result.
