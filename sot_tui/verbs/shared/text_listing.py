@@ -261,7 +261,7 @@ def _format_staleness(entry: dict[str, Any], now: float) -> str:
 
 
 def format_status_line(status: DerivedAgentState, now: float, *, is_last_report: bool = False) -> str:
-    is_from_registry = bool(status.fact) or status.source == REGISTRY
+    is_from_registry = (bool(status.fact) and not status.is_from_answer) or status.source == REGISTRY
     summary = status.summary if is_from_registry else sanitize_line(status.summary)
     line = f"    [{status.reported.value}]"
     if summary:
