@@ -1,11 +1,16 @@
 """The definition of Claude Code, which reports its state to the terminal and also writes it to a per-session file."""
 
 from sot_tui.agents.definition import DAY_S, NOTIFY, AgentCliOptionKinds, AgentDefinition, HookSpec
+from sot_tui.agents.report import NO_NETWORK, RETRYING
 
 ASK_TOOL = "AskUserQuestion"
 
 _FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
 """The mode is shown below the input box, after the user's status line."""
+
+_SPINNER = r"^[·✢✳✶✻✽*] "
+_RETRY_COUNTDOWN = r".*(?:\n  .*){0,3}·\s+[Rr]etrying\s+in\s+\d"
+"""The rest of an error, which may be wrapped, up to `· retrying in 19s`."""
 
 TABLE = AgentDefinition(
     key="claude",
@@ -32,6 +37,10 @@ TABLE = AgentDefinition(
     question_tool=ASK_TOOL,
     restart_advice="A running Claude Code takes prompts and messages after a restart.",
     untrusted_exit_text="didn't start because this folder isn't trusted",
+    retry_notices=(
+        (NO_NETWORK, rf"{_SPINNER}(?:Connection|Unable to connect){_RETRY_COUNTDOWN}"),
+        (RETRYING, _SPINNER + _RETRY_COUNTDOWN),
+    ),
     headings=(
         ("question", r"\A(?:(?:← +)?[☐☒✔] |Ask ·)"),
         ("permission", r"\A(?:Bash command|(?:Edit|Create|Overwrite|Read) file|Tool use)"),

@@ -1,6 +1,7 @@
 """The definition of Codex. Its status reports carry a state but no text, and it chooses its own conversation ids."""
 
 from sot_tui.agents.definition import DAY_S, AgentCliOptionKinds, AgentDefinition, HookSpec, ServerArguments
+from sot_tui.agents.report import NO_NETWORK, RETRYING
 
 SERVER = ServerArguments("app-server", "--managed-daemon", ("-c", "--config", "--enable", "--disable"))
 
@@ -34,6 +35,10 @@ TABLE = AgentDefinition(
         ("question", r"\AQuestion \d+/\d+"),
         ("trust", r"\A(?:Folder access|Hooks need review)"),
         ("plan", r"\AImplement this plan\?"),
+    ),
+    retry_notices=(
+        (NO_NETWORK, r"^(?:[•◦] )?Reconnecting\.\.\. waiting for network \(\d"),
+        (RETRYING, r"^(?:[•◦] )?Reconnecting\.\.\. \d+/\d+ \(\d"),
     ),
     package="@openai/codex",
     options=AgentCliOptionKinds(

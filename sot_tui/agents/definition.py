@@ -168,6 +168,8 @@ class AgentDefinition(NamedTuple):
     """Dialog kinds, each with a pattern for its opening lines."""
     phrases: Pairs = ()
     """Like `headings`, but matched anywhere in the dialog."""
+    retry_notices: Pairs = ()
+    """`NO_NETWORK` and `RETRYING`, each with a pattern for the screen that shows it. The first match wins."""
     package: str = ""
     """The npm package name."""
     older_packages: Argv = ()

@@ -37,6 +37,10 @@ SETTING_UP = "setup"
 PASSING = "passing"
 """The `kind` of an error that the agent's definition says is worth another try."""
 
+NO_NETWORK = "no network"
+RETRYING = "retrying"
+"""The `kind` of a screen on which the agent repeats a request: it cannot connect, or it has had any other error."""
+
 DASHBOARD_APP = "sot-tui"
 """The `app` in the reports that a dashboard sends to its own terminal."""
 

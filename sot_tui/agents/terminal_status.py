@@ -99,6 +99,15 @@ def infer_agent_status_from_screen(lines: Sequence[str], definition: AgentDefini
     return StatusReport(state, "", SCREEN, now) if state else NO_REPORT
 
 
+def find_retry_on_screen(lines: Sequence[str], definition: AgentDefinition) -> str:
+    """Return `NO_NETWORK` or `RETRYING` if the agent says that it repeats a request to its provider, or else "".
+
+    Its reports only say `working` meanwhile. The patterns begin at the margin, where no tool's output is drawn.
+    """
+    text = "\n".join(lines)
+    return next((kind for kind, pattern in definition.retry_notices if re.search(pattern, text, re.MULTILINE)), "")
+
+
 def _apply_agent_rules_to_report(status: StatusReport) -> StatusReport:
     """Return a status report with the corrections that are specific to the agent that sent it.
 

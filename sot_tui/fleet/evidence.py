@@ -19,9 +19,11 @@ from sot_tui.agents.report import (
     ERROR,
     FILE,
     IDLE,
+    NO_NETWORK,
     NO_REPORT,
     PASSING,
     REPORT,
+    RETRYING,
     SERVER,
     SETTING_UP,
     WORKING,
@@ -46,6 +48,9 @@ COMMAND_SECS = 600.0
 
 SETTLE_SECS = 6.0
 """How long an agent is given to record the details of a new state, such as a failure's reason or a limit's reset."""
+
+RETRY_NEED_SECS = 300.0
+"""How long an agent may repeat a request before it needs the user. Claude Code gives up sooner, and Codex never."""
 
 UNPROVED_NEED_SECS = 86400.0
 """How long a session in a container counts as a need. It cannot be proved alive, and its file may be left over."""
@@ -72,6 +77,7 @@ NO_SESSION = Session("", "")
 
 _NEVER = float("inf")
 _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a question"}
+_RETRY_SUMMARIES = {NO_NETWORK: "Waiting for the network", RETRYING: "Retrying a failed request"}
 
 
 class AgentStateInputs(NamedTuple):
@@ -131,6 +137,11 @@ class AgentStateInputs(NamedTuple):
         return "" if self.session.transcript else self.entry.note
 
     @property
+    def is_retrying(self) -> bool:
+        """Whether its turn gets no further, because it repeats a request to its provider."""
+        return self.screen.kind in _RETRY_SUMMARIES and self.best_status_report.state == WORKING
+
+    @property
     def best_status_report(self) -> StatusReport:
         """The agent's status from the most reliable source that has one.
 
@@ -168,6 +179,8 @@ class DerivedAgentState(NamedTuple):
     """The agent's own definition says that its error is worth another try."""
     is_from_answer: bool = False
     """The question or the wait was read from the answer's report line, and no hook has recorded it."""
+    stalled_at: float | None = None
+    """When its retries had lasted for `RETRY_NEED_SECS`. It is still working, and goes on once a request succeeds."""
 
     @property
     def reported(self) -> State:
@@ -343,8 +356,10 @@ def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> Derive
 
 
 def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
-    """Return the turn's state, changed to `LIMITED` with a reset time if a usage limit caused its error or dialog."""
+    """Return the turn's state, with any retry. It is `LIMITED` if a usage limit caused its error or dialog."""
     verdict = _derive_state_ignoring_usage_limit(evidence, moment)
+    if verdict.state is State.WORKING and evidence.is_retrying:
+        return _with_retry(verdict, evidence.screen, moment)
     session_report = evidence.session_report
     is_at_unnamed_dialog = verdict.state is State.BLOCKED and evidence.best_status_report.vague
     was_refused_by_limit = session_report.state == ERROR and bool(evidence.usage.refused_until)
@@ -503,6 +518,13 @@ def _derive_working_state(
         summary = ": ".join(filter(None, (report.summary, _describe_background_tasks(busy))))
     since = report.since if report.state == WORKING else min(part.since for part in busy)
     return DerivedAgentState(State.WORKING, summary, report.source, since or None, report.summary, unsure=report.unsure)
+
+
+def _with_retry(working: DerivedAgentState, screen: StatusReport, moment: Moment) -> DerivedAgentState:
+    """The state stays, however long it retries. A failure would pause its prompts or queue a needless "continue"."""
+    deadline = screen.since + RETRY_NEED_SECS
+    stalled_at = deadline if moment.has_reached(deadline) else None
+    return working._replace(summary=_RETRY_SUMMARIES[screen.kind], agent_text="", stalled_at=stalled_at)
 
 
 def _derive_state_after_turn_end(evidence: AgentStateInputs, report: StatusReport) -> DerivedAgentState:

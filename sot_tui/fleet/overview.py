@@ -253,6 +253,11 @@ class AgentListEntry(NamedTuple):
         return self.is_named_after_project and (self.program_is_agent or self.short_name.isdigit())
 
     @property
+    def is_stuck_retrying(self) -> bool:
+        """Whether it needs the user because it has repeated a request for minutes. Its turn has not stopped."""
+        return self.why is AttentionReason.STALLED and self.agent.evidence.is_retrying
+
+    @property
     def program(self) -> str:
         return self.label.kind or labels.spell_agent_kind(get_terminal_program_name(self.agent.row))
 

@@ -1,7 +1,7 @@
 """Counts each planned task's working time, and stops its turn at the limit. The agent keeps running.
 
 Every turn counts, whoever began it, and also after the task's first result. Time spent waiting for the user, a usage
-limit or a check does not. Only the user can let a stopped task go on, and it then gets its time anew.
+limit, the network or a check does not. Only the user can let a stopped task go on, and it then gets its time anew.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ class TimeLimits:
                 if await self._has_gone_on_by_itself(stored.row):
                     due.append((agent, limit))
                 unsaved = earlier.get(task_id, 0.0)
-                if not is_at_work(agent, now):
+                if not is_at_work(agent, now) or agent.evidence.is_retrying:
                     self._unsaved[task_id] = unsaved
                 elif stored.worked_secs + unsaved + elapsed >= limit:
                     to_save[task_id] = 0.0  # if the user lets the task go on, it gets its full time again

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.agents.report import DONE, NO_REPORT, REPORT, SCREEN, WORKING, StatusReport
 from sot_tui.agents.terminal_status import ANY_AGENT, NO_TERMINAL_STATUS, TerminalStatus
+from sot_tui.base.clock import is_within
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.side_shells import name_running_command
@@ -41,6 +42,9 @@ if TYPE_CHECKING:
 READ_SECS = 5.0
 """The interval between reads of a screen that keeps changing."""
 
+RETRY_GAP_SECS = 30.0
+"""Retries that are seen this close together are one outage. The notice can be missing during an attempt or a redraw."""
+
 _NO_DIALOG = StatusReport(source=SCREEN)
 
 
@@ -62,6 +66,8 @@ class _TrackedAgentProcess:
     """The state that was read from the screen."""
     outcomes: TurnOutcomes | None = None
     """Only for an agent of which we know nothing but its file."""
+    retrying_since: float = 0.0
+    retry_seen_at: float | None = None
     dialog_reads: dialog.DialogDebouncer = field(default_factory=dialog.DialogDebouncer)
     needs_read: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the screen needs to be read."""
@@ -69,6 +75,13 @@ class _TrackedAgentProcess:
     """Set when the read cannot wait for the end of the pause."""
     was_read: asyncio.Event = field(default_factory=asyncio.Event)
     """Set once its state is known, or it has gone."""
+
+    def note_retry(self, kind: str, now: float) -> StatusReport:
+        """Return the report of a screen that shows a retry. It has no state, and dates from the outage's start."""
+        if not is_within(now, self.retry_seen_at, RETRY_GAP_SECS):
+            self.retrying_since = now
+        self.retry_seen_at = now
+        return StatusReport(source=SCREEN, since=self.retrying_since, kind=kind)
 
 
 class TerminalStateTracker:
@@ -328,11 +341,7 @@ class TerminalStateTracker:
             else:
                 run.dialog_reads = run.dialog_reads.record_detected_dialog(open_dialog)
             if run.dialog_reads.last == run.dialog_reads.settled:
-                shown = (
-                    open_dialog.to_status_report(now)
-                    if open_dialog
-                    else _read_screen_hints(snapshot, run.definition, now)
-                )
+                shown = open_dialog.to_status_report(now) if open_dialog else _read_screen_hints(snapshot, run, now)
                 if shown.state == WORKING:
                     run.awaits_task = False
                 if shown._replace(since=0.0) != run.screen._replace(since=0.0):
@@ -343,11 +352,15 @@ class TerminalStateTracker:
         return bool(run.dialog_reads.last or run.dialog_reads.settled)
 
 
-def _read_screen_hints(snapshot: TerminalSnapshot, definition: AgentDefinition, now: float) -> StatusReport:
-    """Return the state that a screen without a dialog suggests, for an agent whose state is read from there."""
-    if not definition.screen:
+def _read_screen_hints(snapshot: TerminalSnapshot, run: _TrackedAgentProcess, now: float) -> StatusReport:
+    """Return the state that a screen without a dialog suggests, or the retry that it shows."""
+    definition = run.definition
+    if not (definition.screen or definition.retry_notices):
         return _NO_DIALOG
-    hints = terminal_status.infer_agent_status_from_screen(read_screen_lines(snapshot.screen), definition, now)
+    lines = read_screen_lines(snapshot.screen)
+    if retry := terminal_status.find_retry_on_screen(lines, definition):
+        return run.note_retry(retry, now)
+    hints = terminal_status.infer_agent_status_from_screen(lines, definition, now)
     return hints if hints.state else _NO_DIALOG
 
 
@@ -361,6 +374,8 @@ def _needs_screen_read(row: Row, run: _TrackedAgentProcess) -> bool:
     if run.outcomes:
         return True
     if run.report.source == REPORT:
+        if run.report.state == WORKING and run.definition.retry_notices:
+            return True
         # Codex reports the end of a turn, but not the menu that follows a plan.
         may_show_plan = run.report.state != WORKING and "plan" in dict(run.definition.headings)
         return run.report.is_blocked or run.definition.has_protocol_screen or run.screen.is_blocked or may_show_plan

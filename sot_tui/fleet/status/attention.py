@@ -44,13 +44,19 @@ class AttentionReason(Enum):
     UNDELIVERED = "a queued prompt could not be delivered"
     UNTOLD = "it cannot be told of its unread messages"
     HELD = "its task cannot start"
-    STALLED = "its task is not finished, and will not go on by itself"
+    STALLED = "its work is not finished, and gets no further"
     FEEDBACK = "its pull request has failed checks or new comments"
     DONE = "it is done and nobody has viewed it"
     MAIL = "you have a new message"
     DEAF = "it is offline and has unread messages"
     WEDGED = "the address book is locked"
     UNREADABLE = "the address book's lock could not be read"
+
+
+_NEEDS_WHILE_WORKING = frozenset(
+    {AttentionReason.LIMITED, AttentionReason.STALLED, AttentionReason.UNDELIVERED, AttentionReason.UNTOLD}
+)
+"""A limit or an outage is news even if it passes, and a stuck prompt or message stays so."""
 
 
 class AttentionItem(NamedTuple):
@@ -140,8 +146,8 @@ def _follow_phase(agent: AgentView, task: TaskStatus, need: AttentionItem | None
     why = need.why if need else None
     if task.phase is Phase.REJECTED or task.cause is Cause.RESUMING:
         return None
-    if task.phase is Phase.WORKING:  # a limit is news even if it passes, and a stuck prompt or message stays so
-        return need if why in {AttentionReason.LIMITED, AttentionReason.UNDELIVERED, AttentionReason.UNTOLD} else None
+    if task.phase is Phase.WORKING:
+        return need if why in _NEEDS_WHILE_WORKING else None
     if task.phase is not Phase.NEEDS_YOU or task.is_users_doing:
         return need
     if task.cause is Cause.LIMIT:  # one need stands for all the agents at a limit
@@ -168,6 +174,8 @@ def _find_need_of_agent(fleet: Fleet, agent: AgentView, now: float) -> Attention
     if row and state is State.ENDED and (row.has_crashed or row.interrupted_at):
         why = AttentionReason.CRASHED if row.has_crashed else AttentionReason.INTERRUPTED
         return AttentionItem(agent, why, status.since)
+    if status.stalled_at:
+        return AttentionItem(agent, AttentionReason.STALLED, status.stalled_at)
     if agent.stuck_queue:
         return AttentionItem(agent, AttentionReason.UNDELIVERED, agent.stuck_queue.prompts[0].queued_at)
     if stall := find_stalled_mail(fleet, agent, now):

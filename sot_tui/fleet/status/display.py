@@ -91,6 +91,8 @@ def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
         return _describe_expired_login(fleet, agent, now)
     if fleet.allowed_request_ids and fleet.has_allowed(agent.all_requests):
         return f"Allowed, and waits for a place: {derived.summary}"
+    if state is State.WORKING and agent.evidence.is_retrying:  # that is also why a prompt or a message waits
+        return derived.summary
     if queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
         summary = f"a prompt was not delivered: {queue.wait_reason}" if queue.wait_reason else queue.pause_reason
         return f"{summary} · a message waits too" if stall else summary

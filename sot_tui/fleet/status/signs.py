@@ -28,6 +28,7 @@ CHECKING = Sign(State.WAITING, "checking")
 _ASKS = Sign(State.BLOCKED, "asks")
 _FAILED = Sign(State.ERROR, "failed")
 _STOPPED = Sign(State.INTERRUPTED, "stopped")
+_RETRYING = Sign(State.INTERRUPTED, "retrying")
 _FEEDBACK = Sign(State.ERROR, "feedback")
 _NOT_MERGED = Sign(State.ERROR, "not merged")
 _CANNOT_LAND = Sign(State.ERROR, "cannot land")
@@ -68,6 +69,8 @@ _SIGN_OF_CAUSE = {
 
 def choose_sign(entry: AgentListEntry) -> Sign:
     """Return a line's sign. What it needs from the user decides, then its task's phase, and last its agent's state."""
+    if entry.is_stuck_retrying:
+        return _RETRYING
     if entry.why in _SIGN_OF_NEED:
         return _SIGN_OF_NEED[entry.why]
     if entry.why is AttentionReason.DEAF:

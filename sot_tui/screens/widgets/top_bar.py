@@ -42,6 +42,8 @@ def _name_need(entry: overview.AgentListEntry) -> str:
         return "offline"
     if entry.why is AttentionReason.UNTOLD:
         return "not told"
+    if entry.is_stuck_retrying:
+        return "retrying"
     return _NEED_WORDS.get(choose_sign(entry).state, "stopped")
 
 

@@ -74,6 +74,16 @@ def test_declined_question_is_cleared_but_one_that_ends_a_turn_stays(machine):
     row.wait_for_state("blocked", "which?")
 
 
+def test_codex_that_reconnects_says_so_until_its_screen_no_longer_does(machine):
+    row = started(machine, "codex")
+    do(row, report("working").replace("claude-code", "codex"))
+    row.wait_for_state("working")
+    do(row, r"printf '\e[2J\e[H• Reconnecting... waiting for network (3s • esc to interrupt)'")
+    row.wait_for_state("working", "Waiting for the network", needs_you=None)
+    do(row, r"printf '\e[2J\e[H• Working (9s • esc to interrupt)'")
+    row.wait_for_state("working", summary="")
+
+
 def test_reported_done_state_needs_the_user_until_viewed_and_does_not_come_back(machine):
     row = started(machine)
     do(row, report("done"))

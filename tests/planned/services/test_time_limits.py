@@ -5,7 +5,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.agents.report import IDLE, SETTING_UP, WORKING, BackgroundTask
+from sot_tui.agents.report import (
+    IDLE,
+    NO_NETWORK,
+    SCREEN as FROM_SCREEN,
+    SETTING_UP,
+    WORKING,
+    BackgroundTask,
+    StatusReport,
+)
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.planned import time_limits
 from sot_tui.engine.planned.places import Places
@@ -84,6 +92,17 @@ async def test_turn_continues_if_its_task_has_no_limit_or_has_not_started(engine
     engine.show(state=WORKING)
     await engine.plan(stored)
     assert await limits.poll(1000) == []
+
+
+async def test_time_without_a_network_does_not_count_and_the_task_keeps_its_place(engine, limits):
+    places = engine.core.get(Places)
+    free = places.count_free_places()
+    engine.show(state=WORKING, row={"screen_report": StatusReport(source=FROM_SCREEN, since=NOW, kind=NO_NETWORK)})
+    assert await limits.poll(3600) == []
+    assert places.count_free_places() == free - 1
+    engine.show(state=WORKING)
+    assert await limits.poll(119) == []
+    assert await limits.poll(1) == STOP
 
 
 async def test_hung_set_up_is_ended_but_the_users_shells_stay(engine, limits):

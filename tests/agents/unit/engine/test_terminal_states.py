@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 
 from sot_tui.agents import conversations
-from sot_tui.agents.report import REPORT, SETTING_UP, BackgroundTask, StatusReport
+from sot_tui.agents.report import NO_NETWORK, REPORT, SETTING_UP, BackgroundTask, StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.commands import EngineUnavailable
-from sot_tui.engine.terminals import row_manager, services
+from sot_tui.engine.terminals import row_evidence, row_manager, services
 from sot_tui.engine.terminals.capsule.run_folder import CLEAN_EXIT
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
@@ -44,6 +44,7 @@ class Terminal(KnowsBuiltInAgents):
 
     def __init__(self, monkeypatch, row=ROW, *, sends_signals=True):
         monkeypatch.setattr(dialog, "detect_dialog", lambda screen: screen)
+        monkeypatch.setattr(row_evidence, "read_screen_lines", lambda _: ())
         self.rows = [row]
         self.has_finished_startup_checks = True
         self.hidden_ids = set()
@@ -110,6 +111,21 @@ async def test_dialog_that_was_read_only_once_or_is_half_drawn_is_ignored(scene,
     terminal = await track(scene, monkeypatch)
     await terminal.draw(RUN_IT, secs, **fields)
     assert not terminal.shown.screen_report.is_blocked
+
+
+@pytest.mark.parametrize(("gap_secs", "is_same"), [(10, True), (60, False)])
+async def test_outage_keeps_its_start_while_its_notice_is_briefly_gone(scene, monkeypatch, gap_secs, is_same):
+    notice = ["• Reconnecting... waiting for network (3s • esc to interrupt)"]
+    terminal = await track(scene, monkeypatch, replace(ROW, agent="codex"))
+    monkeypatch.setattr(dialog, "detect_dialog", lambda _: None)
+    monkeypatch.setattr(row_evidence, "read_screen_lines", lambda screen: screen or ())
+    await terminal.tell("working")
+    await terminal.draw(notice)
+    first = terminal.shown.screen_report
+    await terminal.draw(None, gap_secs)
+    assert (first.kind, terminal.shown.screen_report.kind) == (NO_NETWORK, "")
+    await terminal.draw(notice)
+    assert (terminal.shown.screen_report == first) == is_same
 
 
 async def test_old_dialog_text_is_dropped_when_the_agent_reports_another_dialog(scene, monkeypatch):
