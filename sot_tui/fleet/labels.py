@@ -44,6 +44,23 @@ def spell_agent_kind(key: str) -> str:
     return catalog.BUILT_IN[key].name if key in catalog.BUILT_IN else key
 
 
+def shorten_kind(kind: str) -> str:
+    """Return a program's name for a narrow place, such as "Claude" for "Claude Code"."""
+    return re.sub(r" (Code|CLI)$", "", kind)
+
+
+def find_program_at_address(fleet: Fleet, address: str, at: float = 0.0) -> str:
+    """Return the name of the program that has an address, or had it at the time `at`. Empty if that is unknown."""
+    agent = get_roster(fleet).at_address(address)
+    return "" if is_before_agent(agent, at) else spell_agent_kind(_find_agent_kind(agent))
+
+
+def is_before_agent(agent: AgentView, at: float) -> bool:
+    """Return whether a message of that time is an earlier agent's. The next one in a folder takes over the address."""
+    created_at = agent.row.created_at if agent.row else None
+    return created_at is not None and 0 < at < int(created_at)  # a message's time has whole seconds
+
+
 class AgentLabel(NamedTuple):
     """An agent's name, title, kind and location, for display. All of these strings are untrusted."""
 
@@ -61,6 +78,11 @@ class AgentLabel(NamedTuple):
     def name_and_title(self) -> str:
         """The name and title, such as "api · Rate limiter"."""
         return SEPARATOR.join(filter(None, (self.name, self.title)))
+
+    @property
+    def as_sender(self) -> str:
+        """How a message's sender is named, such as "Codex · api · Rate limiter". A cut never takes the program."""
+        return SEPARATOR.join(filter(None, (self.kind, self.name_and_title)))
 
     @property
     def kind(self) -> str:

@@ -19,7 +19,7 @@ from sot_tui.notify import event as events, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
     from typing import Any
 
     from sot_tui.fleet.values import RegistryLockState
@@ -150,17 +150,19 @@ def queue_mail_pushes(
     marks: Sequence[InboxLineFingerprint],
     host: str,
     now: float,
+    find_program: Callable[[str], str] = lambda _: "",
 ) -> PushQueueState:
     """Return the push queue with phone notifications added for an inbox's new unread messages.
 
-    Mail that is already in an inbox when it is read for the first time is not pushed.
+    Mail that is already in an inbox when it is read for the first time is not pushed. `find_program` returns the name
+    of the program at an address, or "".
     """
     mail = {**queue.mail, handle: tuple(marks[-MAX_MARKS:])}
     if handle not in queue.mail:
         return queue._replace(mail=mail)
     unread = [line for line in new if not line.read and frames.is_message_addressed_to(line.line, handle)]
     known = {push.key for push in queue.waiting}
-    pushes = [push for push in _build_mail_pushes(handle, unread, host, now) if push.key not in known]
+    pushes = [push for push in _build_mail_pushes(handle, unread, host, now, find_program) if push.key not in known]
     return queue._replace(mail=mail, waiting=(*queue.waiting, *pushes)[-MAX_QUEUED:])
 
 
@@ -309,16 +311,18 @@ def decode_push_queue_state(data: Any) -> PushQueueState:
 # Wording
 
 
-def _build_mail_pushes(handle: str, lines: Sequence[ScannedInboxLine], host: str, now: float) -> list[QueuedPush]:
+def _build_mail_pushes(
+    handle: str, lines: Sequence[ScannedInboxLine], host: str, now: float, find_program: Callable[[str], str]
+) -> list[QueuedPush]:
     if len(lines) <= MAX_SEPARATE_PUSHES:
-        return [_build_mail_push(handle, line, host, now) for line in lines]
-    senders = list(dict.fromkeys(f"@{_format_mail_sender_name(line)}" for line in lines))
+        return [_build_mail_push(handle, line, _name_sender(line, find_program), host, now) for line in lines]
+    senders = list(dict.fromkeys(_name_sender(line, find_program) for line in lines))
     body = text.truncate_end(text.strip_markdown(f"From {', '.join(senders)}"), text.COMPOSED_BYTES)
     last = lines[-1].at
     return [QueuedPush(f"{MAIL}:{handle}:{last.line}:{last.mark}", MAIL, f"{len(lines)} messages · {host}", body, now)]
 
 
-def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float) -> QueuedPush:
+def _build_mail_push(handle: str, line: ScannedInboxLine, sender: str, host: str, now: float) -> QueuedPush:
     message = frames.parse_inbox_line(line.line)
     body = (
         text.truncate_end(text.strip_markdown(message.msg if message else ""), text.COMPOSED_BYTES)
@@ -327,15 +331,18 @@ def _build_mail_push(handle: str, line: ScannedInboxLine, host: str, now: float)
     return QueuedPush(
         f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}",
         MAIL,
-        f"mail from @{_format_mail_sender_name(line)} · {host}",
+        f"mail from {sender} · {host}",
         body,
         now,
     )
 
 
-def _format_mail_sender_name(line: ScannedInboxLine) -> str:
+def _name_sender(line: ScannedInboxLine, find_program: Callable[[str], str]) -> str:
+    """Return "Codex @shop". The program comes first, because a phone cuts off the end of a title."""
     message = frames.parse_inbox_line(line.line)
-    return text.truncate_end(text.strip_markdown(message.sender if message else ""), 64) or "?"
+    sender = message.sender if message else ""
+    address = text.truncate_end(text.strip_markdown(sender), 64) or "?"
+    return f"{find_program(sender)} @{address}".lstrip()
 
 
 def _replace_queued_push(queue: PushQueueState, key: str, replacement: QueuedPush | None) -> PushQueueState:

@@ -19,6 +19,7 @@ from sot_tui.fleet import labels, overview
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns.events import Turn, TurnTracker
+from sot_tui.fleet.values import MAIL
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
 
@@ -86,6 +87,11 @@ def format_notification(fleet: Fleet, need: AttentionItem, now: float, heading: 
     return sanitize_line(f"{heading}: {text}" if heading else text, MAX_NOTIFICATION_CHARS)
 
 
+def _name_waiting_agent(entry: overview.AgentListEntry, now: float) -> str:
+    asks_by_mail = entry.agent.status(now).source == MAIL
+    return entry.label.as_sender if asks_by_mail else entry.label.name_and_title
+
+
 class NewNotificationCollector:
     """Collects what to notify the user of on one machine: agents that began to wait, and new phone notifications."""
 
@@ -107,7 +113,7 @@ class NewNotificationCollector:
         for need in (event.need for event in events if event.need):
             entry = machine.find_agent_list_entry(need.agent.id) if need.agent else None
             if entry is None or entry.identity in machine.dashboard.all_agents.entries:
-                heading = entry.label.name_and_title if entry else machine.name
+                heading = _name_waiting_agent(entry, machine.now()) if entry else machine.name
                 texts.append(format_notification(machine.fleet, need, machine.now(), heading))
         return texts
 

@@ -58,6 +58,16 @@ def test_mail_queued_twice_is_pushed_once_with_a_plain_title():
     assert [push.title for push in state.waiting] == ["mail from @a b · box"]
 
 
+@pytest.mark.parametrize("count", [1, engine_pushes.MAX_SEPARATE_PUSHES + 1])
+def test_push_of_mail_names_the_senders_program(count):
+    data = b'{"from": "shop", "to": "me", "msg": "x"}'
+    marks = (engine_pushes.InboxLineFingerprint(number, "mark") for number in range(1, count + 1))
+    lines = [engine_pushes.ScannedInboxLine(mark, data, read=False) for mark in marks]
+    state = EMPTY._replace(mail={"me": ()})
+    (push,) = engine_pushes.queue_mail_pushes(state, "me", lines, [], "box", NOW, {"shop": "Codex"}.get).waiting
+    assert "rom Codex @shop" in push.title + push.body
+
+
 @pytest.mark.parametrize("looks", [1, 2])
 def test_old_lock_that_was_seen_only_once_is_not_pushed(looks):
     lock = DEAD_HOLDER_LOCK._replace(age_s=600.0, inspection_count=looks)

@@ -50,8 +50,8 @@ async def test_page_has_what_the_task_sent_and_got_in_order():
         "To @gone: Hello",
         "Asked you: Half up?",
         "Answer from you: No",
-        "Asked by “Refunds” (open): Which name?",
-        "From “Refunds” (unread): I renamed total",
+        "Asked by Claude Code “Refunds” (open): Which name?",
+        "From Claude Code “Refunds” (unread): I renamed total",
         "Its exchange with @docs was ended: neither changed a file.",
     ]
 

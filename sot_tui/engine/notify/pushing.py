@@ -24,7 +24,7 @@ from sot_tui.engine.checks.pushes import CheckPushes
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.engine.terminals.environment import agent_accounts
-from sot_tui.fleet import opened_mail
+from sot_tui.fleet import labels, opened_mail
 from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values import Fleet, MailCountStatus
@@ -370,7 +370,7 @@ class PushService:
         mail = fleet.get_mail(fleet.operator)
         is_mail_counted = bool(handle) and mail.count_status is MailCountStatus.COUNTED
         if is_mail_counted and (handle, mail) != self._scanned_inbox:
-            record = self._add_mail_pushes(record, handle, mail.total, now)
+            record = self._add_mail_pushes(record, fleet, handle, mail.total, now)
         record = engine_pushes.queue_push_if_registry_lock_stuck(record, fleet.lock, self.host, now, self._wedged_s)
         # The user's marks are read only if a push needs them, and at most once in a round.
         read_marks = cache(UserPreferencesFile(self._home, self._environ).read)
@@ -384,7 +384,7 @@ class PushService:
             self._scanned_inbox = (handle, mail)
 
     def _add_mail_pushes(
-        self, record: engine_pushes.PushQueueState, handle: str, total: int, now: float
+        self, record: engine_pushes.PushQueueState, fleet: Fleet, handle: str, total: int, now: float
     ) -> engine_pushes.PushQueueState:
         """Return `record` with pushes for the new mail in the user's inbox, which has `total` lines."""
 
@@ -396,7 +396,10 @@ class PushService:
         opened = opened_mail.read_marks(self._home, paths.tui_state_folder(self._environ)) if new_lines else ()
         unopened = (line for line in new_lines if opened_mail.OpenedMark(handle, *line.at) not in opened)
         lines_to_push = [line for line in unopened if not gets_push_with_buttons(line)]
-        return engine_pushes.queue_mail_pushes(record, handle, lines_to_push, fingerprints, self.host, now)
+        find_program = partial(labels.find_program_at_address, fleet)
+        return engine_pushes.queue_mail_pushes(
+            record, handle, lines_to_push, fingerprints, self.host, now, find_program
+        )
 
     def _add_waiting_agent_pushes(
         self, record: engine_pushes.PushQueueState, fleet: Fleet, now: float, read_marks: Callable[[], UserMarks]

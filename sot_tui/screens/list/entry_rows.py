@@ -251,7 +251,8 @@ def render_entry_row(entry: EntryAppearance, slot: arranging.AgentListRow) -> tu
     marked = StyledTextSpan("+" if entry.is_marked else " ", "count")
     project = _render_project(entry)
     summary = entry.text.summary if slot.rows == 1 else ""
-    if summary and line.state is State.BLOCKED and not columns.vendor:
+    is_message = bool(line.agent.mailed_questions)  # which always names its sender's program
+    if summary and line.state is State.BLOCKED and not (columns.vendor or is_message):
         entry = _remove_vendor(entry)  # the question needs all the room that its title leaves
     return bar, symbol, marked, project, *_render_columns(entry, summary, columns.total - _measure([project]))
 

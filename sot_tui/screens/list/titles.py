@@ -13,6 +13,7 @@ from itertools import accumulate, groupby, pairwise
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.labels import shorten_kind
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.screens import show
 
@@ -125,7 +126,7 @@ def name_vendors(lines: Iterable[AgentListEntry]) -> dict[str, str]:
     kinds = {line.label.agent: line.label.kind for line in lines if line.label.agent}
     if len(kinds) < 2:
         return {}
-    names = shorten_titles({key: re.sub(r" (Code|CLI)$", "", kind) for key, kind in kinds.items()}, _MAX_VENDOR_CELLS)
+    names = shorten_titles({key: shorten_kind(kind) for key, kind in kinds.items()}, _MAX_VENDOR_CELLS)
     widest = max(map(show.cell_width, names.values()))
     return {key: show.fit_to_width(name, widest) for key, name in names.items()}
 

@@ -8,6 +8,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.comm.threads import ThreadId, ThreadKind
+from sot_tui.fleet.labels import SEPARATOR, is_before_agent, shorten_kind
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
@@ -26,20 +27,29 @@ class Party(NamedTuple):
     address: str = ""
     """Set if the title alone could be mistaken for somebody else."""
     details: str = ""
-    """Its program and project."""
+    """Its project and machine."""
     is_user: bool = False
+    program: str = ""
+    """Empty if it is unknown, or if the title already begins with it."""
 
     @property
     def name(self) -> str:
-        return f"{self.title} {self.address}" if self.address else self.title
+        """Such as "Codex · Review the limiter"."""
+        return _join_parts(self.program, self.title, self.address)
 
     def fit(self, cells: int) -> str:
-        """Return the name in at most `cells`. The title gives way to the address."""
-        if not self.address:
-            return show.fit_to_width(self.title, cells).rstrip()
-        room = cells - show.cell_width(self.address) - 1
-        title = show.fit_to_width(self.title, room).rstrip() if room > len(YOU) else ""
-        return show.fit_to_width(f"{title} {self.address}".lstrip(), cells).rstrip()
+        """Return the name in at most `cells`. The title gives way to the address, and both do to the program."""
+        if show.cell_width(self.name) <= cells:
+            return self.name
+        program = shorten_kind(self.program)
+        room = cells - show.cell_width(_join_parts(program, "…", self.address)) + 1
+        is_legible = room > len(YOU) or not (program or self.address)
+        title = show.fit_to_width(self.title, room).rstrip() if is_legible else ""
+        return show.fit_to_width(_join_parts(program, title, self.address), cells).rstrip()
+
+
+def _join_parts(program: str, title: str, address: str) -> str:
+    return f"{SEPARATOR.join(filter(None, (program, title)))} {address}".strip()
 
 
 class AddressBook:
@@ -74,15 +84,14 @@ class AddressBook:
         entry = self._entries.get(address)
         if entry is None:
             return Party(mention)
-        # The next agent in a folder takes over its address, and must not be named as the author of older messages.
-        row = entry.agent.row
-        if row and row.created_at and 0 < at < row.created_at:
+        if is_before_agent(entry.agent, at):
             return Party(mention, details="an earlier agent")
         title = _get_title(entry)
-        details = show.sanitize(", ".join(fact for fact in _list_facts(entry) if fact not in title))
+        details = show.sanitize(", ".join(fact for fact in (entry.project.name, entry.machine) if fact not in title))
+        program = _get_program(entry)
         if _PASSES_FOR_OTHERS.match(_fold(title)):
-            return Party(f"“{title}”", mention, details)
-        return Party(title, mention if self._title_counts[_fold(title)] > 1 else "", details)
+            return Party(f"“{title}”", mention, details, program=program)
+        return Party(title, mention if self._title_counts[_fold(title)] > 1 else "", details, program=program)
 
     def name_thread(self, thread: ThreadId, cells: int, at: float = 0.0) -> str:
         """Return a title such as "You, Signer" in at most `cells`."""
@@ -107,8 +116,10 @@ def _get_title(entry: AgentListEntry) -> str:
     return show.sanitize(entry.label.title or entry.caption)
 
 
-def _list_facts(entry: AgentListEntry) -> tuple[str, ...]:
-    return (entry.program if entry.program_is_agent else "", entry.project.name, entry.machine)
+def _get_program(entry: AgentListEntry) -> str:
+    # Without a title it is called "Codex in shop". A title such as "Codex is slow" says nothing of its own program.
+    is_in_caption = not entry.label.title and entry.caption.startswith(f"{entry.program} in ")
+    return show.sanitize(entry.program) if entry.program_is_agent and not is_in_caption else ""
 
 
 def _fold(title: str) -> str:

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.engine.client import MessageKind, SearchMail
+from sot_tui.fleet import labels
+from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.roster import get_roster
-from sot_tui.screens.list.wording import quote_task_in_folder
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -62,7 +63,7 @@ def _describe_message(fleet: Fleet, agent: AgentView, message: InboxMessage) -> 
     from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
 
     kind, question_id, text = questions.split_message(message.text)
-    other = _name_agent(fleet, message.sender if is_received else message.inbox)
+    other = _name_agent(fleet, message.sender if is_received else message.inbox, message.sent_at)
     if kind == questions.QUESTION:
         opening = f"Asked by {other}" if is_received else f"Asked {other}"
     elif kind == questions.ANSWER:
@@ -83,9 +84,12 @@ def _is_unread_by(agent: AgentView, message: InboxMessage) -> bool:
     return message.inbox == agent.address and not message.read
 
 
-def _name_agent(fleet: Fleet, address: str) -> str:
+def _name_agent(fleet: Fleet, address: str, at: float = 0.0) -> str:
     if address == fleet.operator:
         return "you"
     agent = get_roster(fleet).at_address(address)
-    title = quote_task_in_folder(fleet, agent.work_folder) if agent.row else ""
-    return title or f"@{address}"
+    if labels.is_before_agent(agent, at):
+        return f"@{address}"
+    title = labels.build_agent_label_from_unique_name(agent, "", "").title if agent.row else ""
+    name = quote_title(title) if title else f"@{address}"
+    return f"{labels.find_program_at_address(fleet, address)} {name}".lstrip()
