@@ -229,6 +229,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     reviewed_stops=st.none() | st.tuples(TEXT),
     shell_landings=st.tuples(TEXT),
     hidden_rows=st.tuples(TEXT),
+    idle_exchanges=st.none() | st.tuples(st.tuples(TEXT, TEXT)),
     proposals=mapping(st.builds(Proposal, *[TEXT] * 4, NUMBER, TEXT, TEXT, TEXT, st.just(()), st.booleans())),
     offers=mapping(st.builds(Offer, *[TEXT] * 5, TIME, st.tuples(st.builds(OfferedTask, TEXT, TEXT, TEXT)))),
     missing_folders=mapping(st.builds(MissingFolder, st.booleans(), st.booleans(), st.none())),

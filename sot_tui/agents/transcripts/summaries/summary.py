@@ -98,7 +98,9 @@ class ConversationSummary(NamedTuple):
 
     @property
     def prompted_at(self) -> float:
-        return self.earlier_prompt_at if self.is_mail_turn else self.turn_started
+        # A log records that a turn has begun a moment before it records who began it.
+        is_origin_unknown = self.turn == WORKING and not self.is_under_way
+        return self.earlier_prompt_at if self.is_mail_turn or is_origin_unknown else self.turn_started
 
     @property
     def name_or_first_prompt(self) -> str:

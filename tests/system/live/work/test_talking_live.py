@@ -140,8 +140,8 @@ def test_claude_code_and_codex_know_their_addresses_and_write_to_each_other(offi
 def test_commands_of_the_table_need_no_question(office, agent):
     one = office.start(agent, "ann")
     office.start(agent, "bob")
-    (one.folder / "docs").mkdir()
-    (one.folder / "docs/list.md").write_text(LIST)
+    (one.folder / "plans").mkdir()
+    (one.folder / "plans/list.md").write_text(LIST)
     expected = {
         "list": "@bob",
         "context": "NAME=ann",
@@ -150,13 +150,13 @@ def test_commands_of_the_table_need_no_question(office, agent):
         "send @bob 'one\ntwo'": "filed -> @bob",
         "send @operator 'done'": "filed -> @operator",
         f"plan - --agent codex <<'END'\n{LIST}END": "Proposed to your user.",
-        "plan docs/list.md": "in place of your earlier list",
+        "plan plans/list.md": "in place of your earlier list",
     }
     for words, output in expected.items():
         assert output in office.run(one, f"sot-tui {words}"), words
     if agent == "claude":
-        office.run(one, "cd docs")
-    options = {"workdir": str(one.folder / "docs")} if agent == "codex" else {}
+        office.run(one, "cd plans")
+    options = {"workdir": str(one.folder / "plans")} if agent == "codex" else {}
     assert "Proposed" in office.run(one, "sot-tui plan list.md", **options)
     assert office.run(one, "sot-tui status waiting 'for Bob'") != ASKED
 
