@@ -1,14 +1,14 @@
-"""Chooses how an idle agent is told about new mail. Shared by the engine and `explain`. No I/O.
+"""Chooses how an agent is told about new mail. Shared by the engine and `explain`. No I/O.
 
 If the agent runs in one of sot-tui's terminals and supports it, a fixed wake-up line is typed at its prompt. Otherwise
 the agent program's own mechanism is used: a file that it watches, its server or its queue. That mechanism is also the
-fallback when the line could not be typed for a minute because the prompt was busy.
+fallback when the line cannot be typed. An agent with a server is also told within a running turn.
 """
 
 from __future__ import annotations
 
 from sot_tui.agents import catalog
-from sot_tui.agents.report import ERROR, IDLE
+from sot_tui.agents.report import BLOCKED, ERROR, IDLE, WORKING
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
@@ -56,6 +56,11 @@ def can_notification_start_turn(session: Session, *, in_turn: bool) -> bool:
     return is_over and not in_turn and not report.is_blocked and report.kind != INTERRUPTED and not session.maybe_left
 
 
+def can_notification_join_turn(session: Session) -> bool:
+    """Return whether a session is in a turn, and has a server that can add a mail notification to that turn."""
+    return session.channel == BY_SERVER and session.report.state in {WORKING, BLOCKED} and not session.maybe_left
+
+
 def is_idle_with_mail(agent: AgentView, now: float) -> bool:
     """Return whether an agent that runs on this machine has unread mail, and no turn in which it could come upon it."""
     if not (agent.mail.unread and agent.is_local and agent.kind) or agent.is_resting:
@@ -84,6 +89,8 @@ def describe_notification_method(agent: AgentView) -> str:
             if channel
             else "a line typed into its terminal"
         )
+    if session and session.channel == BY_SERVER:
+        return f"{channel}, also during a turn; after an Esc, not before your next prompt"
     if channel:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
     started_as = row.agent if row else ""

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.agents.channels.request_form import ReplyToAgentRequest, RequestForm
+    from sot_tui.agents.sessions.session import Session
 
 
 class ServerRequest(NamedTuple):
@@ -60,6 +61,15 @@ class AgentServer(Protocol):
         """Queue a message for a thread, and return whether the server accepted it.
 
         The message never interrupts a turn, and stays queued after the user presses Esc.
+        """
+
+    def find_running_turn(self, session: Session) -> str | None:
+        """Return the id of the running turn, unless it is one in which the model reads no notice, such as a review."""
+
+    def add_notice_to_turn(self, thread_id: str, notice: str) -> bool:
+        """Add a notice to the model's next request in the running turn, and return whether the server accepted it.
+
+        The notice is no prompt, and disturbs neither a reply nor a dialog. It is dropped if the turn is interrupted.
         """
 
     def fetch_latest_turns(self, thread_id: str) -> list[ServerTurn] | None:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from sot_tui.agents import codex, conversations
 from sot_tui.agents.adapters.interface import ProposedPlan
 from sot_tui.agents.channels.request_form import string_or_empty
-from sot_tui.agents.report import FILE, IDLE, NO_REPORT, StatusReport
+from sot_tui.agents.report import FILE, IDLE, NO_REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions import tmux_panes
 from sot_tui.agents.sessions.session import (
     BY_QUEUE,
@@ -27,6 +27,7 @@ from sot_tui.agents.sessions.session import (
     iter_records_newest_first,
     parse_json_object,
     parse_timestamp,
+    search_log_backwards,
 )
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage, compute_capped_percent
 from sot_tui.agents.transcripts import events
@@ -188,6 +189,17 @@ def parse_last_plan(log: bytes) -> tuple[str]:
     return ("",)
 
 
+def read_last_ordinary_turn_id(log: str) -> str | None:
+    """Return the id of a log's last turn, or None if that is a review or a compaction.
+
+    Those two log no `turn_context` while they run. Neither has an ordinary turn in its first moments.
+    """
+    started = next(search_log_backwards(log, b'"task_started"'), None)
+    context = next(search_log_backwards(log, b'"turn_context"'), None)
+    turn_id = get_nested_text(started, "payload", "turn_id")
+    return turn_id if turn_id and turn_id == get_nested_text(context, "payload", "turn_id") else None
+
+
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
     payload = record.get("payload")
     now = parse_record_timestamp(record)
@@ -226,11 +238,20 @@ def _apply_response_item(summary: ConversationSummary, kind: str, item: object, 
         return summary.with_tool_call(get_nested_text(item, "call_id"), get_nested_text(item, "name"), arguments, now)
     if get_nested_value(item, "role") == "user":
         return summary.with_user_message(events.extract_message_texts(get_nested_value(item, "content")))
+    if get_nested_value(item, "role") == "developer" and _is_notice_after_answer(summary, item):
+        return summary.with_turn_held_for_mail(now)
     if get_nested_value(item, "role") == "assistant" and not summary.error:
         return summary.with_assistant_message(
             "\n".join(events.extract_message_texts(get_nested_value(item, "content"))), now
         )
     return summary
+
+
+def _is_notice_after_answer(summary: ConversationSummary, message: object) -> bool:
+    """Return whether a message is a notice of mail that makes a turn go on although the model has answered."""
+    has_answered = summary.turn == WORKING and bool(summary.last_step)
+    texts = events.extract_message_texts(get_nested_value(message, "content"))
+    return has_answered and any(text.startswith(events.MAIL_NOTICE_TAG) for text in texts)
 
 
 def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> SessionUsage:

@@ -2,7 +2,7 @@
 
 A server is either shared by all Codex sessions or private to one terminal. Any client can make it run arbitrary
 commands, so sot-tui limits itself to the calls in this module. They list and read threads and their commands, answer
-an open request, queue a notification, start a turn with the user's prompt, and stop one.
+an open request, queue a notice or add it to a running turn, start a turn with the user's prompt, and stop one.
 
 This client subscribes to a thread only while the thread waits for the user, because Codex never closes a thread that
 has a subscriber.
@@ -18,6 +18,7 @@ from sot_tui.agents.adapters.server import ServerRequest, ServerTurn, parse_slas
 from sot_tui.agents.channels import file_edits, server_forms
 from sot_tui.agents.channels.request_form import ReplyToAgentRequest, list_or_empty
 from sot_tui.agents.report import BLOCKED, ERROR, IDLE, PARTS_LIMIT, SERVER, WORKING, BackgroundTask, StatusReport
+from sot_tui.agents.sessions import codex_files
 from sot_tui.agents.sessions.session import (
     BY_SERVER,
     Session,
@@ -137,6 +138,18 @@ class CodexClient:
         self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
         message = {"input": _build_text_input(notice), "clientUserMessageId": os.urandom(16).hex()}
         return self._call_method_noting_error("thread/queue/add", threadId=thread_id, **message) is not None
+
+    def find_running_turn(self, session: Session) -> str | None:
+        self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
+        thread = get_nested_value(self._call_method_noting_error("thread/read", threadId=session.id), "thread")
+        return codex_files.read_last_ordinary_turn_id(session.transcript) if _is_thread_active(thread) else None
+
+    def add_notice_to_turn(self, thread_id: str, notice: str) -> bool:
+        self._websocket.set_deadline(ENGINE_TIMEOUT_SECS)
+        # `turn/steer` would discard the reply or tool call that is being written, and count as the user's message.
+        # This is the form in which Codex passes on a hook's text.
+        item = {"type": "message", "role": "developer", "content": [{"type": "input_text", "text": notice}]}
+        return self._call_method_noting_error("thread/inject_items", threadId=thread_id, items=[item]) is not None
 
     def has_thread(self, thread_id: str) -> bool:
         return thread_id in self._threads

@@ -1,11 +1,11 @@
-"""Notifies idle agent sessions of new mail, by the rules in `fleet.notice_policy`.
+"""Notifies agent sessions of new mail, by the rules in `fleet.notice_policy`.
 
 Both the engine and an agent's hooks can announce mail. To avoid a double notice, whichever does so first records the
 messages as announced (it claims them).
 
 If a session watches a signal file, the engine only touches that file, which makes the agent run its hook. The engine
 repeats this with backoff until the hook has claimed the messages. For Codex, the engine claims the messages and sends
-the notice itself. It undoes the claim if Codex does not accept the notice.
+the notice itself. It undoes the claim if Codex does not accept the notice. A busy session is left to `turn_notices`.
 """
 
 from __future__ import annotations
@@ -24,13 +24,16 @@ from sot_tui.caller.server_notice import build_server_notice
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.mail.admission import admit_mail
+from sot_tui.engine.mail.turn_notices import TurnNotifier
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import notice_policy
+from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.agents.adapters.server import AgentServer
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
     from sot_tui.engine.sessions.session_watch import SessionWatcher
@@ -47,6 +50,7 @@ class _MailNoticeState:
     """One agent session's unread mail, and the attempts made to tell the session about it."""
 
     session: str
+    in_turn: TurnNotifier
     total: int = -1
     count: inbox.UnreadCount | None = None
     idle_since: float | None = None
@@ -56,7 +60,7 @@ class _MailNoticeState:
 
 
 class MailNoticeService:
-    """The background service that notifies idle sessions of unread mail."""
+    """The background service that notifies sessions of unread mail."""
 
     def __init__(self, core: EngineCore, sessions: SessionWatcher, blocking: ThreadRunner) -> None:
         self._core = core
@@ -98,6 +102,8 @@ class MailNoticeService:
         finally:
             unsubscribe()
             await cancel_and_wait(*self._tasks.values())
+            for batch in self._batches.values():  # the next engine would not know that these claims must expire
+                batch.in_turn.release_claim()
 
     async def _remove_files_of_ended_sessions(self) -> None:
         environ = self._core.environ
@@ -111,7 +117,12 @@ class MailNoticeService:
         An agent that is woken by typing gets this notice only as a fallback, after the typing has had time to work.
         """
         fleet = self._core.fleet
-        batch = self._batches.setdefault(handle, _MailNoticeState(session.id))
+        batch = self._batches.setdefault(handle, _MailNoticeState(session.id, TurnNotifier(self._home, session.id)))
+        try:
+            await self._notify_within_turn(handle, session, batch)
+        except OSError as error:
+            message = f"@{handle}: not told of its mail within its turn: {error.strerror or error}"
+            self._core.log_event(EventTopic.WAKE, message, succeeded=False)
         count = await self._blocking(
             self._count_unread_if_notice_is_due, handle, session, batch, fleet.get_mail(handle).total
         )
@@ -142,6 +153,21 @@ class MailNoticeService:
         if description and batch.tries == 1:
             self._core.log_event(EventTopic.WAKE, f"@{handle}: {description}, {count.unread} unread", succeeded)
 
+    async def _notify_within_turn(self, handle: str, session: Session, batch: _MailNoticeState) -> None:
+        """Release the claim of a turn that is over, and add a notice to the running turn if one is due."""
+        in_server_thread = self._sessions.run_in_server_thread
+        notifier = batch.in_turn
+        if notifier.has_claim:
+            await in_server_thread(lambda: notifier.release_claim_if_turn_ended(self._find_server(session), session))
+        fleet = self._core.fleet
+        if not notice_policy.can_notification_join_turn(session):
+            return
+        if explain_why_mail_must_wait(fleet, get_roster(fleet).at_address(handle), self._home.clock.now()):
+            return
+        count = await self._blocking(self._count_unannounced, handle, session, batch, fleet.get_mail(handle).total)
+        if count and await in_server_thread(lambda: notifier.notify(self._find_server(session), session, count)):
+            self._core.log_event(EventTopic.WAKE, f"@{handle}: told it within its turn, {count.unread} unread")
+
     def _count_unread_if_notice_is_due(
         self, handle: str, session: Session, batch: _MailNoticeState, total: int
     ) -> inbox.UnreadCount | None:
@@ -151,6 +177,11 @@ class MailNoticeService:
             session, in_turn=signal_files.has_flag_file(mail_signals.TURN)
         ):
             return None
+        return self._count_unannounced(handle, session, batch, total)
+
+    def _count_unannounced(
+        self, handle: str, session: Session, batch: _MailNoticeState, total: int
+    ) -> inbox.UnreadCount | None:
         if (
             batch.total == total
             and batch.count
@@ -198,6 +229,8 @@ class MailNoticeService:
         return await run_in_thread(queue_notice)
 
     def _queue_via_server(self, session: Session) -> bool:
-        servers = self._sessions.list_servers()
-        notice = build_server_notice(session)
-        return any(server.has_thread(session.id) and server.queue_message(session.id, notice) for server in servers)
+        server = self._find_server(session)
+        return server is not None and server.queue_message(session.id, build_server_notice(session))
+
+    def _find_server(self, session: Session) -> AgentServer | None:
+        return next((server for server in self._sessions.list_servers() if server.has_thread(session.id)), None)

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.report import FILE, StatusReport
-from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
+from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.caller import announced_mail
 from sot_tui.comm import inbox
 from sot_tui.engine.mail import notices as mail_notices
@@ -30,6 +30,8 @@ pytestmark = pytest.mark.guard
 
 IDLE = Session("codex", "s", "/p", report=StatusReport("idle", "", FILE, NOW), channel=BY_SERVER)
 WORKING = IDLE._replace(report=StatusReport("working", "", FILE, NOW))
+BLOCKED = IDLE._replace(report=StatusReport("blocked", "", FILE, NOW, "permission"))
+STOPPED = IDLE._replace(report=StatusReport("idle", "", FILE, NOW, INTERRUPTED))
 
 
 class Notices:
@@ -42,6 +44,8 @@ class Notices:
         self.core = scene.make_core(make_fleet(entry, *rows, sessions={key: session}, mail=mail))
         self.calls = []
         self.reply = True
+        self.turn = None
+        self.added = []
         self.on_rescan = lambda: None
         self._rescans = 0
         self.run_in_server_thread = run_inline
@@ -62,6 +66,19 @@ class Notices:
     def has_thread(self, _thread):
         return True
 
+    def find_running_turn(self, _session):
+        return self.turn
+
+    def add_notice_to_turn(self, _thread, text):
+        self.added.append((self.turn, text))
+        if isinstance(self.reply, Exception):
+            raise self.reply
+        return self.reply
+
+    def set_turn(self, turn, session):
+        self.turn = turn
+        self.core.update_fleet(sessions={"h": session})
+
     def queue_message(self, thread, _text):
         self.calls.append(thread)
         if isinstance(self.reply, Exception):
@@ -79,7 +96,7 @@ async def test_notice_is_retried_after_a_pause_only_if_it_was_definitely_refused
 
 
 @pytest.mark.parametrize("obstacle", ["working", "starts to work", "a hook told it", "unreadable", "told by typing"])
-async def test_no_notice_is_sent_to_a_session_that_is_busy_or_notified_another_way(scene, obstacle):
+async def test_no_turn_is_started_in_a_session_that_is_busy_or_notified_another_way(scene, obstacle):
     notices = Notices(scene, WORKING if obstacle == "working" else IDLE, *[make_row()] * (obstacle == "told by typing"))
     if obstacle == "starts to work":
         notices.on_rescan = lambda: notices.core.update_fleet(sessions={"h": WORKING})
@@ -127,3 +144,81 @@ async def test_notice_is_not_sent_to_an_address_that_has_just_left(scene):
     with pytest.raises(TimeoutError):
         await asyncio.wait_for(notices.service.run(lambda: notices.core.update_fleet(registry_entries={})), 3)
     assert notices.calls == []
+
+
+@pytest.mark.parametrize("session", [WORKING, BLOCKED])
+async def test_busy_session_is_told_once_within_its_turn_and_no_hook_repeats_that(scene, session):
+    notices = Notices(scene, session)
+    notices.turn = "u1"
+    async with running(notices.service.run):
+        await asyncio.sleep(30)
+        assert announced_mail.count_unread_if_not_yet_notified(scene.home, "h", "s") is None
+        notices.core.update_fleet(mail={"h": InboxSummary(unread=0, total=1)})
+        notices.set_turn(None, IDLE)
+        await asyncio.sleep(30)
+    assert (notices.added, notices.calls) == ([("u1", announced_mail.NOTICE)], [])
+
+
+@pytest.mark.parametrize(
+    ("turn", "session"),
+    [(None, WORKING), ("u1", WORKING._replace(maybe_left=True)), ("u1", WORKING._replace(channel=BY_QUEUE))],
+    ids=["a review", "a thread that was left", "no server"],
+)
+async def test_turn_that_cannot_take_a_notice_gets_none(scene, turn, session):
+    notices = Notices(scene, session)
+    notices.turn = turn
+    await notices.run_for(3)
+    assert (notices.added, notices.calls) == ([], [])
+
+
+@pytest.mark.parametrize("reply", [True, False, TimeoutError()])
+async def test_mail_that_a_turn_leaves_unread_starts_one_more_turn(scene, reply):
+    notices = Notices(scene, WORKING)
+    notices.turn = "u1"
+    notices.reply = reply
+    async with running(notices.service.run):
+        await asyncio.sleep(30)
+        notices.reply = True
+        notices.set_turn(None, IDLE)
+        await asyncio.sleep(1)
+        assert notices.calls == ["s"]
+        for turn, session in (("u2", WORKING), (None, IDLE)):
+            notices.set_turn(turn, session)
+            await asyncio.sleep(30)
+    assert (len(notices.added), notices.calls) == (1, ["s"])
+
+
+@pytest.mark.parametrize("is_stop_seen", [True, False])
+async def test_notice_that_an_interrupt_drops_comes_with_the_next_prompt(scene, is_stop_seen):
+    notices = Notices(scene, WORKING)
+    notices.turn = "u1"
+    async with running(notices.service.run):
+        await asyncio.sleep(3)
+        if is_stop_seen:
+            notices.set_turn(None, STOPPED)
+            await asyncio.sleep(30)
+        notices.set_turn("u2", WORKING)
+        await asyncio.sleep(3)
+    assert ([turn for turn, _ in notices.added], notices.calls) == (["u1", "u2"], [])
+
+
+@pytest.mark.parametrize(("has_polled", "count"), [(False, 1), (True, 2)])
+async def test_more_mail_in_a_turn_gets_its_own_notice_only_after_a_poll(scene, has_polled, count):
+    notices = Notices(scene, WORKING)
+    notices.turn = "u1"
+    async with running(notices.service.run):
+        await asyncio.sleep(3)
+        scene.write_inbox("h", "hi", "and more")
+        if has_polled:
+            scene.write(scene.home.cursor_path("h"), "1")
+        notices.core.update_fleet(mail={"h": InboxSummary(unread=2 - has_polled, total=2)})
+        await asyncio.sleep(3)
+    assert len(notices.added) == count
+
+
+async def test_notice_within_a_turn_leaves_no_claim_when_the_engine_stops(scene):
+    notices = Notices(scene, WORKING)
+    notices.turn = "u1"
+    await notices.run_for(3)
+    assert notices.added
+    assert announced_mail.count_unread_if_not_yet_notified(scene.home, "h", "s")

@@ -394,3 +394,50 @@ def test_served_thread_keeps_the_interrupt_that_its_log_shows(scene, server):
     server.set_thread()
     open_thread(scene, event("turn_aborted"), argv=("codex", "app-server"))
     assert [session.report.kind for session in scene.scan()] == [INTERRUPTED]
+
+
+ACTIVE = {"type": "active", "activeFlags": []}
+FIRST_TURN = (event("task_started", turn_id="u1"), {"type": "turn_context", "payload": {"turn_id": "u1"}})
+MAIL_NOTICE = event("message", role="developer", content="[sot-comm] You have new mail.")
+
+
+@pytest.mark.parametrize(
+    ("status", "records", "turn"),
+    [
+        (ACTIVE, FIRST_TURN, "u1"),
+        (WAITING, FIRST_TURN, "u1"),
+        (None, FIRST_TURN, None),
+        (ACTIVE, (*FIRST_TURN, event("task_complete"), event("task_started", turn_id="review")), None),
+        (ACTIVE, (), None),
+    ],
+)
+def test_only_an_ordinary_running_turn_can_take_a_notice(scene, server, client, status, records, turn):
+    log = open_thread(scene, *records)
+    server.set_thread(status=status)
+    assert client.find_running_turn(Session("codex", "t1", transcript=str(log))) == turn
+
+
+def test_notice_joins_a_turn_as_no_message_of_the_user(server, client):
+    assert client.add_notice_to_turn("t1", "hi")
+    assert [item["role"] for item in server.params["thread/inject_items"]["items"]] == ["developer"]
+    server.refused.add("thread/inject_items")
+    assert not client.add_notice_to_turn("t1", "hi")
+
+
+def test_turn_stays_the_users_after_a_notice_between_its_steps(scene):
+    call = (event("function_call", call_id="1", name="shell"), event("function_call_output", call_id="1"))
+    prompt = event("message", role="user", content="Rename it")
+    plan = event("message", role="assistant", content="I will look first.")
+    end = event("task_complete", -40, last_agent_message="Renamed.")
+    open_thread(scene, event("task_started", -60), prompt, plan, *call, MAIL_NOTICE, end)
+    (session,) = scene.scan()
+    assert (session.title, session.is_mail_turn, session.prompted_at) == ("Rename it", False, NOW - 60)
+
+
+@pytest.mark.parametrize("question", ["Shall I go on?", "SITREP-QUESTION: which branch?"])
+def test_question_stays_open_if_a_notice_makes_its_turn_go_on(scene, question):
+    answer = event("message", role="assistant", content=question)
+    end = event("task_complete", -40, last_agent_message="I have read it.")
+    open_thread(scene, event("task_started", -60), answer, MAIL_NOTICE, end)
+    (session,) = scene.scan()
+    assert (session.answer_end, session.prompted_at) == (question, NOW - 60)
