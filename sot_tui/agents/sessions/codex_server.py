@@ -51,6 +51,8 @@ _COMMANDS_SECS = 10.0
 """How often a thread's left-over servers are listed again. A command's end is announced only to subscribers."""
 _REPORTED_METHODS = frozenset({"initialize", "thread/loaded/list", "thread/read", "thread/resume", "thread/queue/add"})
 _CLOSED_THREAD = r"thread not (?:loaded|found)|no rollout found"
+_OPENING_METHODS = frozenset({"thread/started", "thread/goal/cleared", "thread/goal/updated"})
+"""What every client hears when one opens a thread. A thread that is open already is announced only by its goal."""
 _STATES = {"idle": IDLE, "active": WORKING, "systemError": ERROR}
 _WAITS = {"waitingOnApproval": "permission", "waitingOnUserInput": "question"}
 
@@ -77,6 +79,8 @@ class CodexClient:
         self._threads: dict[str, Session] = {}
         self._changed: set[str] = set()
         """The ids of the threads that must be read again."""
+        self.opened_at: dict[str, float] = {}
+        """When another client was last heard to start or resume each thread."""
         self._last_id = 0
         self._commands_due = 0.0
         self.errors: dict[tuple[str, object], str] = {}
@@ -353,8 +357,18 @@ class CodexClient:
         elif thread_id and method.startswith("thread/"):
             if method == "thread/closed":
                 self.errors = {call: error for call, error in self.errors.items() if call[1] != thread_id}
+                self.opened_at.pop(thread_id, None)
+            elif method in _OPENING_METHODS and self._is_opened_by_other_client(method, thread_id):
+                self.opened_at[thread_id] = self._clock.now()
             self._changed.add(thread_id)
         return message
+
+    def _is_opened_by_other_client(self, method: str, thread_id: str) -> bool:
+        """Rule out this client's own resume, and a goal that the model has changed in a turn."""
+        session = self._threads.get(thread_id)
+        is_working = session is not None and session.report.state == WORKING
+        is_own_goal = is_working and method == "thread/goal/updated"
+        return thread_id not in self._subscribed and not is_own_goal
 
 
 def _add_current_file_text_to_change(change: Any) -> Any:

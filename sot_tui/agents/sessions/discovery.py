@@ -63,6 +63,8 @@ class _ThreadCount(NamedTuple):
     threads: frozenset[str]
     terminals: int
     changed_at: float
+    terminals_since: float
+    """Unlike `changed_at`, this is wall-clock time."""
 
 
 class SessionScanner:
@@ -349,16 +351,16 @@ class SessionScanner:
             }
 
         # A client keeps the locks of threads that it has left. So of each process's threads, the last in this order is
-        # taken: one that waits for the user, or else the one that changed last.
+        # taken: one that waits for the user, or else the one that was opened or changed last.
         by_pid: dict[int, Session] = {}
-        for session in sorted(held.values(), key=lambda session: (session.report.is_blocked, session.report.since)):
+        for session in sorted(held.values(), key=self._rank_codex_thread):
             if _is_shared_codex_server(argv_by_pid[session.pid]):  # its pid says nothing about the terminal
                 served.append(session)
             else:
                 by_pid[session.pid] = session
         for pid, session in by_pid.items():
             thread_ids = [other.id for other in held.values() if other.pid == pid]
-            maybe_left = self._has_recent_surplus_of_codex_threads((folder, pid), thread_ids, terminals=1)
+            maybe_left = self._may_have_left_codex_thread(session, (folder, pid), thread_ids, terminals=1)
             by_pid[pid] = session._replace(maybe_left=maybe_left)
 
         with_clients = [self._add_codex_client_pid(folder, session, served, by_pid) for session in served]
@@ -373,22 +375,39 @@ class SessionScanner:
             if folder != config_folder or owner in owners
         }
 
-    def _has_recent_surplus_of_codex_threads(
-        self, key: tuple[str, str | int], threads: list[str], terminals: int
+    def _may_have_left_codex_thread(
+        self, session: Session, key: tuple[str, str | int], threads: list[str], terminals: int
     ) -> bool:
-        """Return whether Codex has more open conversations than terminals, and this changed only recently.
+        """Return whether a session may be one of the threads that Codex keeps open after their terminal has left them.
 
-        Codex may then still close the extra threads. "Recently" means that the threads or the number of terminals
-        changed in the last `THREAD_CLOSE_SECS`. `key` names the folder or process to which the threads belong.
-        Each call records the current count, for the next one to compare with.
+        There are such threads if they outnumber the terminals, and this changed only recently. That means that the
+        threads or the number of terminals changed in the last `THREAD_CLOSE_SECS`. `key` names the folder or process
+        to which the threads belong. Each call records the current count, for the next one to compare with.
         """
         now = self._home.clock.monotonic()
         thread_ids = frozenset(threads)
         count = self._thread_counts.get(key)
         if count is None or (count.threads, count.terminals) != (thread_ids, terminals):
-            count = _ThreadCount(thread_ids, terminals, changed_at=now)
+            terminals_since = self._home.clock.now()
+            if count and count.terminals == terminals:
+                terminals_since = count.terminals_since
+            count = _ThreadCount(thread_ids, terminals, changed_at=now, terminals_since=terminals_since)
             self._thread_counts[key] = count
-        return len(threads) > terminals and now - count.changed_at < THREAD_CLOSE_SECS
+        has_surplus = len(threads) > terminals and now - count.changed_at < THREAD_CLOSE_SECS
+        return has_surplus and session.id != self._find_entered_codex_thread(count)
+
+    def _find_entered_codex_thread(self, count: _ThreadCount) -> str | None:
+        """Return the thread that a lone terminal has opened last, as with `/new`, if its server has told of that."""
+        openings = [(self._get_codex_thread_opened_at(thread), thread) for thread in count.threads]
+        opened_at, thread = max(openings)
+        # An earlier one may be that of a terminal which has closed since.
+        return thread if count.terminals == 1 and opened_at > count.terminals_since else None
+
+    def _get_codex_thread_opened_at(self, thread: str) -> float:
+        return max((server.opened_at.get(thread, 0.0) for server in self.servers.values()), default=0.0)
+
+    def _rank_codex_thread(self, session: Session) -> tuple[bool, float]:
+        return session.report.is_blocked, max(session.report.since, self._get_codex_thread_opened_at(session.id))
 
     def _fetch_codex_server_sessions(self, path: str) -> list[Session]:
         """Return the sessions of the Codex server at a socket, connecting if necessary; [] if it cannot be reached."""
@@ -422,7 +441,7 @@ class SessionScanner:
         in_same_folder = [other for other in served if other.folder == session.folder]
         thread_ids = [other.id for other in in_same_folder]
         newest = max(in_same_folder, key=lambda other: other.report.since)
-        maybe_left = self._has_recent_surplus_of_codex_threads((folder, session.folder), thread_ids, len(clients))
+        maybe_left = self._may_have_left_codex_thread(session, (folder, session.folder), thread_ids, len(clients))
         # A single client is taken to show the newest thread. Several can be placed only if there is just one thread.
         if len(clients) == 1 and session is newest:
             is_displayed = True

@@ -441,3 +441,47 @@ def test_question_stays_open_if_a_notice_makes_its_turn_go_on(scene, question):
     open_thread(scene, event("task_started", -60), answer, MAIL_NOTICE, end)
     (session,) = scene.scan()
     assert (session.answer_end, session.prompted_at) == (question, NOW - 60)
+
+
+def open_served_thread(scene, server, name, method="thread/started"):
+    scene.clock.advance(1)
+    server.threads.setdefault(name, {"id": name, "cwd": "/p", "status": {"type": "idle"}, "updatedAt": NOW - 9})
+    server.tell(method, threadId=name)
+
+
+def list_certain_threads(scanner):
+    return [session.id for session in scanner.scan_sessions() if not session.maybe_left]
+
+
+def test_thread_that_a_terminal_has_just_opened_on_its_own_server_is_not_in_doubt(scene, server):
+    scene.processes.add(500, "codex", "app-server", "--listen", f"unix://{scene.write('own.sock')}")
+    with scene.open_scanner() as scanner:
+        open_served_thread(scene, server, "old")
+        assert list_certain_threads(scanner) == ["old"]
+        open_served_thread(scene, server, "new")
+        assert list_certain_threads(scanner) == ["new"]
+        open_served_thread(scene, server, "old", "thread/goal/cleared")
+        assert list_certain_threads(scanner) == ["old"]
+
+
+def test_thread_of_a_terminal_that_has_closed_stays_in_doubt_although_it_was_opened_last(scene, server):
+    scene.write(SOCKET)
+    with scene.open_scanner() as scanner:
+        for pid, name in ((600, "first"), (601, "second")):
+            scene.processes.add(pid, "codex", terminal=f"pts/{pid}", cwd="/p")
+            scanner.request_process_scan()
+            scanner.scan_sessions()
+            open_served_thread(scene, server, name)
+        assert list_certain_threads(scanner) == ["first", "second"]
+        scene.processes.end(601)
+        scanner.request_process_scan()
+        assert list_certain_threads(scanner) == []
+        open_served_thread(scene, server, "third")
+        assert list_certain_threads(scanner) == ["third"]
+
+
+def test_own_subscription_does_not_count_as_opening_a_thread(server, client):
+    ask(server, client)
+    server.tell("thread/goal/cleared", threadId="t1")
+    client.list_sessions(track_requests=True)
+    assert client.opened_at == {}
