@@ -60,13 +60,15 @@ def _report_missing(program: str) -> None:
 
 
 @contextmanager
-def private_machine(folder: Path, api: FakeModelApi, search_path: str) -> Iterator[Any]:
+def private_machine(
+    folder: Path, api: FakeModelApi, search_path: str, set_up_agent: Callable[..., dict[str, str]] = agent_setup.claude
+) -> Iterator[Any]:
     """Point this process's environment at a new home folder, and end everything that runs there afterwards."""
     for name in ("home", "run"):
         (folder / name).mkdir(mode=0o700, parents=True)
     machine = Machine(folder)
     environ = {"PATH": search_path, "HOME": str(machine.home), "XDG_RUNTIME_DIR": str(folder / "run")}
-    environ |= {"LANG": "C.UTF-8", "SHELL": "/bin/bash", **agent_setup.claude(machine, api.url, trusted=True)}
+    environ |= {"LANG": "C.UTF-8", "SHELL": "/bin/bash", **set_up_agent(machine, api.url, trusted=True)}
     machine.write(".claude/settings.json", {"permissions": {"allow": ["Bash(true)"]}})
     with mock.patch.dict(os.environ, environ, clear=True):
         try:
