@@ -258,6 +258,12 @@ MUTATIONS = (
     _policy("Enter is retried without a delay",
           "return ScheduledWakeAction.COMPLETE if now >= last_wake.not_before else ScheduledWakeAction.NOTHING",
             "return ScheduledWakeAction.COMPLETE", "test_due"),
+    _attempt(
+        "a prompt that has long been still must hold still again",
+        "now - observation.quiet_s",
+        "now",
+        "test_time_without_output",
+    ),
     _attempt("Enter is pressed without checking the box",
             "prompt_state.verdict is InputBoxAvailability.HOLDS\n            and is_settled\n"
             "            and is_undisturbed\n            and not prompt_state.vim",

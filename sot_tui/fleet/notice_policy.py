@@ -85,7 +85,7 @@ def describe_notification_method(agent: AgentView) -> str:
     channel = _CHANNEL_LABELS.get(session.channel, "") if session else ""
     if is_notified_by_typed_prompt(agent):
         return (
-            "a line typed into its terminal; it is told directly if your draft is in the way for a minute"
+            "a line typed into its terminal; behind your draft it is told directly (after a minute if you are there)"
             if channel
             else "a line typed into its terminal"
         )

@@ -1,7 +1,8 @@
 """The state machine for one attempt to wake an idle agent by typing a new-mail notice.
 
-It waits until the screen has not changed for 1.5 s (WAK-03), and types the notice. Once the input box contains only the
-notice, it sends Enter. It never sends any other key, never types the notice twice, and stops when in doubt.
+It waits until the screen has not changed for 1.5 s (WAK-03), and types the notice. Time without output before the
+attempt counts. Once the input box contains only the notice, it sends Enter. It never sends any other key, never types
+the notice twice, and stops when in doubt.
 
 The screen can change between steps, so each step is decided from a fresh screen snapshot and records that snapshot's
 revision number. No I/O: the engine's wake service supplies the snapshots and performs the steps.
@@ -115,7 +116,8 @@ class WakeAttempt:
             return self._choose_step_after_enter(observation, now)
         if self._stage is _WakeStage.TYPED and self._typed_at is not None:
             return self._choose_step_after_typing(observation, now, self._typed_at)
-        self._stillness = self._stillness.observe_screen(observation.screen, now, self._row.definition)
+        shown_since = now - observation.quiet_s
+        self._stillness = self._stillness.observe_screen(observation.screen, shown_since, self._row.definition)
         self.rest = self.rest.observe_screen(observation.screen, now, self._row.definition)
         decision = policy.decide_wake(observation, self._row, now - self._stillness.since, now - self.rest.since)
         match decision.action:

@@ -96,6 +96,8 @@ class TerminalObservation(NamedTuple):
     report: StatusReport | None = None
     """The status that the agent has reported to the terminal. If None, it is taken from `screen`."""
     intake: InputIntake = TAKEN_IN
+    quiet_s: float = 0.0
+    """Seconds for which the terminal has had no output, and so has shown this very screen."""
 
 
 class AgentStateForWakeDecision(NamedTuple):

@@ -98,6 +98,8 @@ TOO_NARROW = "pane too narrow"
 SCROLLED = "its input box is scrolled"
 VIM_MODE = "vim mode is on"
 NO_GLYPH = "no prompt glyph under the cursor"
+DRAFT_REASONS = frozenset({input_box.DRAFT, DRAFT, PASTED, SCROLLED, CURSOR_ELSEWHERE})
+"""The reasons that stand for text in the input box."""
 
 
 def read_claude_input_box_state(screen: ScreenSnapshot, wake_line: str = WAKE_LINE) -> InputBoxState:

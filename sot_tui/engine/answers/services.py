@@ -34,7 +34,9 @@ async def _notify_agents_of_new_mail(core: EngineCore, mark_healthy: Callable[[]
     await terminals.loaded.wait()
     from sot_tui.engine.mail.notices import MailNoticeService  # noqa: PLC0415
 
-    await MailNoticeService(core, core.get(create_session_watcher), terminals.wake_pool.run).run(mark_healthy)
+    sessions = core.get(create_session_watcher)
+    service = MailNoticeService(core, sessions, terminals.wake_pool.run, terminals.is_wake_blocked_in_users_absence)
+    await service.run(mark_healthy)
 
 
 async def _report_stalled_mail(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

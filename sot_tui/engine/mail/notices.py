@@ -31,7 +31,7 @@ from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable, Mapping
 
     from sot_tui.agents.adapters.server import AgentServer
     from sot_tui.engine.core import EngineCore
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 PAUSE_SECS = 0.1
 TICK_SECS = 1.0
-"""The minimum interval between checks, and the maximum while some mail is unread."""
+"""The minimum interval between checks unless the mail changes, and the maximum while some of it is unread."""
 FIRST_RETRY_SECS = 3.0
 MAX_RETRY_SECS = 300.0
 
@@ -62,11 +62,19 @@ class _MailNoticeState:
 class MailNoticeService:
     """The background service that notifies sessions of unread mail."""
 
-    def __init__(self, core: EngineCore, sessions: SessionWatcher, blocking: ThreadRunner) -> None:
+    def __init__(
+        self,
+        core: EngineCore,
+        sessions: SessionWatcher,
+        blocking: ThreadRunner,
+        is_wake_blocked: Callable[[str], Awaitable[bool]],
+    ) -> None:
+        """`is_wake_blocked` says whether the line cannot be typed to an address, and its user is elsewhere."""
         self._core = core
         self._home = core.home
         self._sessions = sessions
         self._blocking = blocking
+        self._is_wake_blocked = is_wake_blocked
         self._batches: dict[str, _MailNoticeState] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
@@ -74,7 +82,15 @@ class MailNoticeService:
         """Run until cancelled. Each session has its own task, so a slow one does not delay the others."""
         core = self._core
         changed = asyncio.Event()
-        unsubscribe = core.subscribe_to_changes(changed.set)
+        mail_changed = asyncio.Event()
+        checked_mail = core.fleet.mail
+
+        def note_change() -> None:
+            changed.set()
+            if core.fleet.mail != checked_mail:
+                mail_changed.set()
+
+        unsubscribe = core.subscribe_to_changes(note_change)
         try:
             await self._sessions.rescan_and_wait()
             sweep_at = 0.0
@@ -83,26 +99,33 @@ class MailNoticeService:
                     sweep_at = self._home.clock.now() + DAY_S
                     await self._remove_files_of_ended_sessions()
                 changed.clear()
+                mail_changed.clear()
+                checked_mail = core.fleet.mail
                 for handle in [handle for handle, task in self._tasks.items() if task.done()]:
                     self._tasks.pop(handle).result()  # raises a task's error, so that the service reports it
                 notifiable = notice_policy.find_sessions_notifiable_without_typing(core.fleet)
                 due = {handle: session for handle, session in notifiable.items() if core.fleet.get_mail(handle).unread}
-                self._batches = {
-                    handle: batch
-                    for handle, batch in self._batches.items()
-                    if handle in due and due[handle].id == batch.session
-                }
+                self._drop_batches_except(due)
                 for handle in due.keys() - self._tasks.keys():
                     self._tasks[handle] = asyncio.create_task(
                         self._notify_session_of_mail_if_due(handle, due[handle]), name="sot-notice"
                     )
                 mark_healthy()
-                await asyncio.sleep(PAUSE_SECS)
+                # The pause limits the cost of a fleet that keeps changing. New mail does not wait for its end.
+                await wait_for_event(mail_changed, PAUSE_SECS)
                 await wait_for_event(changed, TICK_SECS if due else None)
         finally:
             unsubscribe()
             await cancel_and_wait(*self._tasks.values())
             for batch in self._batches.values():  # the next engine would not know that these claims must expire
+                batch.in_turn.release_claim()
+
+    def _drop_batches_except(self, due: Mapping[str, Session]) -> None:
+        for handle, batch in list(self._batches.items()):
+            if handle in due and due[handle].id == batch.session:
+                continue
+            del self._batches[handle]
+            if self._core.fleet.get_mail(handle).unread:  # its session is out of sight, and may come back
                 batch.in_turn.release_claim()
 
     async def _remove_files_of_ended_sessions(self) -> None:
@@ -114,7 +137,8 @@ class MailNoticeService:
     async def _notify_session_of_mail_if_due(self, handle: str, session: Session) -> None:
         """Send one notice if the session is idle, has unannounced mail, and its backoff has passed.
 
-        An agent that is woken by typing gets this notice only as a fallback, after the typing has had time to work.
+        An agent that is woken by typing gets this notice only as a fallback. While the user is in its terminal, they
+        first get time to finish their draft.
         """
         fleet = self._core.fleet
         batch = self._batches.setdefault(handle, _MailNoticeState(session.id, TurnNotifier(self._home, session.id)))
@@ -134,9 +158,10 @@ class MailNoticeService:
         now = self._home.clock.monotonic()
         batch.idle_since = batch.idle_since or now
         is_typed = notice_policy.is_notified_by_typed_prompt(get_roster(fleet).at_address(handle))
-        if admit_mail(self._core, handle):
+        if admit_mail(self._core, handle) or now < batch.not_before:
             return
-        if now < batch.not_before or (is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS):
+        may_still_be_typed = is_typed and now - batch.idle_since < notice_policy.FALLBACK_AFTER_SECS
+        if may_still_be_typed and not await self._is_wake_blocked(handle):
             return
         if session.channel != BY_SIGNAL_FILE:  # no hook checks again, and the last scan may be seconds old
             await self._sessions.rescan_and_wait()
@@ -165,7 +190,10 @@ class MailNoticeService:
         if explain_why_mail_must_wait(fleet, get_roster(fleet).at_address(handle), self._home.clock.now()):
             return
         count = await self._blocking(self._count_unannounced, handle, session, batch, fleet.get_mail(handle).total)
-        if count and await in_server_thread(lambda: notifier.notify(self._find_server(session), session, count)):
+        if count is None:
+            return
+        was_added = await in_server_thread(lambda: notifier.notify(self._find_server(session), session, count))
+        if was_added:
             self._core.log_event(EventTopic.WAKE, f"@{handle}: told it within its turn, {count.unread} unread")
 
     def _count_unread_if_notice_is_due(

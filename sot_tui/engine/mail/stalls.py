@@ -49,7 +49,6 @@ NO_CHANNEL = "it cannot be told while it is idle; give it a prompt"
 
 _PASSING = (policy.WORKING, policy.STOP_HOOK, input_box.WORKING, LOADING)
 """The beginnings of the wake's reasons that end by themselves."""
-_DRAFTS = frozenset({input_box.DRAFT, prompt.DRAFT, prompt.PASTED, prompt.SCROLLED, prompt.CURSOR_ELSEWHERE})
 _PLAIN_WORDS = {
     policy.SCREEN_CHANGING: "its screen does not stop changing",
     policy.UNREAD_KEYS: intake.NOT_READING,
@@ -169,7 +168,7 @@ def _judge_screen(snapshot: TerminalSnapshot, definition: AgentDefinition, reaso
         return NOTICE_IN_BOX
     if reason is None:
         return None
-    if reason in _DRAFTS:
+    if reason in prompt.DRAFT_REASONS:
         return None if _has_user_typed_last(snapshot) else FOREIGN_TEXT
     return snapshot.intake.obstacle or _PLAIN_WORDS.get(reason, reason)
 

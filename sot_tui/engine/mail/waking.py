@@ -13,6 +13,7 @@ import asyncio
 from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.input_boxes import SHELL_MODE
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.caller import announced_mail as marks
@@ -56,6 +57,8 @@ TICK_SECS = 2.0
 """How often every row is checked (WAK-01)."""
 SCREEN_POLL_SECS = 0.1
 """The interval between screen reads during one wake attempt."""
+ECHO_POLL_SECS = 0.02
+"""The same between the line and its Enter, where every wait delays the mail."""
 MAX_CONCURRENT = 16
 """The most rows that are woken concurrently."""
 FIRST_CHECK_SECS = 10.0
@@ -73,6 +76,8 @@ NOTICE_GONE = "the notice has left its input box, and may not have been sent"
 TYPIST_BUSY = "a prompt or an answer is being typed"
 SPANS_KEPT = 200
 """How many wakes are remembered for each handle."""
+_LASTING_REASONS = prompt.DRAFT_REASONS | {SHELL_MODE, policy.VIM, prompt.TOO_NARROW}
+"""What keeps the line from being typed until the user does something about it."""
 
 
 class AnnouncedInboxRange(NamedTuple):
@@ -218,6 +223,18 @@ class WakeService:
         is_waiting = message.kind is MessageKind.DIRECTED and not message.read and message.inbox in self._reasons
         return YesNoUnknown.NO if is_waiting else YesNoUnknown.UNKNOWN
 
+    async def is_blocked_in_users_absence(self, handle: str) -> bool:
+        """Return whether only the user can make way for the line, and they are known not to be in that terminal."""
+        failure = self._reasons.get(handle)
+        if failure is None or failure.reason not in _LASTING_REASONS or handle not in self._row_ids:
+            return False
+        snapshot = await self._rows.screens.read_screen(self._row_ids[handle])
+        if isinstance(snapshot, TerminalRequestRefused):
+            return False
+        # Keys also come through the control socket and from older dashboards, which report no focus.
+        is_typing = snapshot.person_s is not None and snapshot.person_s < policy.USER_TYPING_SECS
+        return snapshot.has_focus is False and not is_typing
+
     # -- one row -----------------------------------------------------------------------------------------------------
 
     async def _wake_agent_catching_errors(self, handle: str, claimants: list[Row]) -> None:
@@ -349,7 +366,7 @@ class WakeService:
                 has_turn = True
             match step:
                 case WaitAndRecheckStep():
-                    await asyncio.sleep(SCREEN_POLL_SECS)
+                    await asyncio.sleep(ECHO_POLL_SECS if attempt.enter_pending else SCREEN_POLL_SECS)
                 case TypeNewMailNoticeStep():
                     if reason := await self._type_notice(row, handle, attempt, snapshot, counted):
                         attempt.roll_back_unperformed_step()

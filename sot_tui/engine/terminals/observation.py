@@ -21,4 +21,5 @@ def build_terminal_observation(snapshot: TerminalSnapshot, definition: AgentDefi
         user_idle_s=snapshot.person_s,
         report=terminal_status.terminal_status_to_status_report(snapshot.signs, definition),
         intake=snapshot.intake,
+        quiet_s=snapshot.quiet_s,
     )

@@ -195,6 +195,9 @@ class TerminalServices:
         finally:
             self.wakes = None
 
+    async def is_wake_blocked_in_users_absence(self, address: str) -> bool:
+        return self.wakes is not None and await self.wakes.is_blocked_in_users_absence(address)
+
     async def record_open_dialogs_in_registry(self, mark_healthy: Callable[[], None]) -> None:
         """Record in the registry when a dialog opens or closes, for agents whose hooks do not report that."""
         await self.loaded.wait()

@@ -78,6 +78,10 @@ class TerminalSnapshot(NamedTuple):
     intake: InputIntake = TAKEN_IN
     reflows: bool = False
     """Whether narrowing the terminal keeps its text. One that release 0.6 or older started cuts its lines."""
+    quiet_s: float = 0.0
+    """For how long there has been neither output nor a resize. 0 from an older capsule, which does not tell."""
+    has_focus: bool | None = None
+    """Whether the user is in this terminal in some window. None from an older capsule."""
 
 
 class ScrollbackPage(NamedTuple):

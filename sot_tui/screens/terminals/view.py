@@ -101,6 +101,8 @@ class TerminalView(AutoConnectingTerminalView):
     def attach_viewer(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and send the input that was typed while it was connecting."""
         super().attach_viewer(viewer)
+        if self._is_typing:
+            self._report_focus()
         self._start_sending_input()
 
     def show_static_screen(self, screen: ScreenSnapshot | None) -> None:
@@ -145,7 +147,16 @@ class TerminalView(AutoConnectingTerminalView):
             self._typing_since = monotonic()
             self._ends_pause.set()
         self._sync_driver_key_parsing_mode()
+        self._report_focus()
         self.repaint()
+
+    def on_mount(self) -> None:
+        self.watch(self.app, "app_focus", self._report_focus, init=False)
+
+    def _report_focus(self) -> None:
+        """Tell the terminal whether the user is in it, since a notice of mail then waits for their draft."""
+        if self._viewer is not None:
+            self._viewer.report_focus(has_focus=self._is_typing and self.app.app_focus)
 
     # -- the cursor --------------------------------------------------------------------------------------------------
 

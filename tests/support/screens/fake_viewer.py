@@ -20,6 +20,7 @@ class FakeViewer:
     """Shows fixed terminal output and records the input that is sent to it."""
 
     has_ended = False
+    has_focus = False
     close_reason = ""
 
     def __init__(
@@ -57,6 +58,9 @@ class FakeViewer:
 
     def on_copied(self, copied: Callable[[str], None]) -> None:
         self.copy = copied
+
+    def report_focus(self, *, has_focus: bool) -> None:
+        self.has_focus = has_focus
 
     def on_closed(self, closed: Callable[[], None]) -> None:
         """Do nothing, because this viewer is never disconnected."""

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import time
 
 import pytest
 
 from sot_tui.caller.announced_mail import NOTICE
 from tests.support.polling import until
+from tests.support.programs import QUOTED_COMMAND
 from tests.system.live.fake_api import REPLY, SLOW_PROMPT, ToolCall
 
 pytestmark = pytest.mark.live
@@ -46,14 +48,17 @@ def test_each_mail_batch_is_announced_once_to_an_idle_asking_or_stopped_session(
     machine.send_mail()
     until(lambda: notices(one) == 1, lambda: one.text() + machine.run("explain", "@Api-box"))
     at_rest(one)
-    assert "once its turn is over" in machine.run("explain", "@Api-box")
+    has_server = words in {"codex row", "codex terminal"}
+    assert ("also during a turn" if has_server else "once its turn is over") in machine.run("explain", "@Api-box")
+    # This model never polls, so a server follows each notice within a turn by one after it.
+    per_batch = 2 if has_server else 1
     one.submit_prompt(", make one")
     one.wait_for_text("1. Yes")
     assert one.api.count_in_last_turn(f"{draft}, make one")
     machine.send_mail()
     time.sleep(QUIET_SECS)
     one.type("1")
-    until(lambda: notices(one) == 2, one.text)
+    until(lambda: notices(one) == 1 + per_batch, one.text)
     at_rest(one)
     one.submit_prompt(SLOW_PROMPT)
     until(one.api.streaming.is_set)
@@ -64,24 +69,23 @@ def test_each_mail_batch_is_announced_once_to_an_idle_asking_or_stopped_session(
     at_rest(one)
     turns = len(one.api.requests)
     time.sleep(QUIET_SECS)
-    assert (len(one.api.requests), notices(one)) == (turns, 2)
+    assert (len(one.api.requests), notices(one)) == (turns, 1 + per_batch)
     one.type("\x15")
     one.submit_prompt("make one more")
     one.wait_for_text("1. Yes")
     time.sleep(0.6)
     one.type("1")
-    until(lambda: notices(one) == 3, one.text)
+    until(lambda: notices(one) == 1 + 2 * per_batch, one.text)
     time.sleep(QUIET_SECS)
-    assert notices(one) == 3
+    assert notices(one) == 1 + 2 * per_batch
     assert "Blocked by hook" not in one.text()
 
 
-def test_mail_is_announced_by_hook_after_a_minute_if_a_draft_blocks_the_typed_line(machine, session):
+def test_mail_is_announced_by_hook_if_a_draft_blocks_the_typed_line(machine, session):
     row = session("claude", "row")
     row.type("half a thought")
+    row.wait_for_text("half a thought")
     machine.send_mail()
-    time.sleep(55)
-    assert not notices(row)
     until(lambda: notices(row), row.text)
     at_rest(row)
     row.wait_for_text("half a thought")
@@ -89,6 +93,43 @@ def test_mail_is_announced_by_hook_after_a_minute_if_a_draft_blocks_the_typed_li
     row.type("\x15")
     time.sleep(2 * QUIET_SECS)
     assert len(row.api.requests) == turns
+
+
+def start_codex_without_hooks(machine, set_up):
+    api = set_up("codex")
+    row = machine.start_row("codex", task="hello")
+    row.api = api
+    row.wait_for_state("done")
+    return row
+
+
+def test_busy_codex_reads_its_mail_within_the_users_turn_without_hooks(machine, set_up):
+    row = start_codex_without_hooks(machine, set_up)
+    escalated = row.api.calls["run comm-poll.sh"]
+    poll = ToolCall(escalated.tool, escalated.arguments | {"cmd": f"{QUOTED_COMMAND} poll"})
+    step = ToolCall("exec_command", {"cmd": "sleep 0.3"})
+
+    def work_until_mail_is_read(turns):
+        if "numbers please" in json.dumps(turns):
+            return None
+        return poll if notices(row) else step
+
+    row.api.choose_call = work_until_mail_is_read
+    row.submit_prompt("keep working")
+    row.wait_for_state("working")
+    machine.send_mail()
+    row.wait_for_state("done", title="hello")
+    assert (row.api.count_in_last_turn("numbers please"), notices(row)) == (1, 1)
+    assert "[sot-comm]" not in row.text()
+
+
+def test_codex_is_told_in_its_new_conversation_while_the_old_one_is_still_open(machine, set_up):
+    row = start_codex_without_hooks(machine, set_up)
+    row.submit_prompt("/new")
+    until(lambda: REPLY not in row.text(), row.text)
+    machine.send_mail()
+    row.wait_for_text("[sot-comm]")
+    assert len(list(machine.home.glob(".codex/thread-writer-locks/0*.lock"))) >= 2
 
 
 def test_gemini_is_told_of_mail_when_its_next_turn_begins(machine, set_up):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import sys
+import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -78,3 +79,28 @@ def test_nothing_is_typed_if_the_user_has_typed_since_the_snapshot(row: CapsuleR
     assert after["inputs"] == seen["inputs"] + 1
     assert after["person_s"] >= 0
     assert "line" not in wire.text()
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize(
+    "change", [{"op": "paste", "text": "x"}, {"op": "resize", "cols": 61, "lines": 17}], ids=["output", "resize"]
+)
+def test_quiet_time_begins_again_with_whatever_changes_the_screen(row: CapsuleRow, change: dict[str, Any]) -> None:
+    wire = _up(row)
+    seen = until(lambda: (snapshot := wire.ask("snapshot", since=-1))["quiet_s"] > 0.2 and snapshot, "it is quiet")
+    changed_at = time.monotonic()
+    wire.ask(**change)
+    until(lambda: wire.ask("snapshot", since=-1)["revision"] != seen["revision"], "the screen changes")
+    assert wire.ask("snapshot", since=-1)["quiet_s"] <= time.monotonic() - changed_at
+
+
+def test_terminal_has_focus_until_its_last_window_leaves_it_or_closes(row: CapsuleRow) -> None:
+    wire = _up(row)
+    other = row.connect()
+    assert wire.ask("snapshot", since=-1)["has_focus"] is False
+    for window in (wire, other):
+        window.ask("focus", has_focus=True)
+    wire.ask("focus", has_focus=False)
+    assert wire.ask("snapshot", since=-1)["has_focus"] is True
+    other.close()
+    until(lambda: not wire.ask("snapshot", since=-1)["has_focus"], "the focus is gone")

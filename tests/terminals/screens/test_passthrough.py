@@ -41,3 +41,15 @@ async def test_copy_reaches_the_clipboard_only_while_the_user_types_in_that_term
         assert one.app.clipboard == ("make deploy" if then == "types" else "")
         if then == "types":
             assert "11 characters" in one.widget_text("#message")
+
+
+@pytest.mark.parametrize("then", ["types", "left", "another-window", "only-scrolls"])
+async def test_terminal_is_told_whether_the_user_is_in_it(then):
+    viewer = FakeViewer(b"")
+    async with entered(viewer, "v" if then == "only-scrolls" else "enter") as (one, _):
+        if then == "left":
+            await press(one, "ctrl+right_square_bracket")
+        elif then == "another-window":
+            one.app.post_message(events.AppBlur())
+        await press(one)
+        assert viewer.has_focus == (then == "types")

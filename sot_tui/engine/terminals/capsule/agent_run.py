@@ -71,6 +71,7 @@ class AgentRun:
         self._stop_requested_at: float | None = None
         self._ended_at: float | None = None
         self._quiet_since = self._started_at
+        self._resized_at = self._started_at
         self._hung_up = False
         self._reopen_poll_at: float | None = None
         self._next_signal_at: float | None = None
@@ -117,6 +118,11 @@ class AgentRun:
         """Seconds since the last user input, or None if there has been none."""
         return None if self._typed_at is None else self.clock.monotonic() - self._typed_at
 
+    @property
+    def seconds_without_output(self) -> float:
+        """For how long nothing has happened that could change the screen, which a resize does too."""
+        return self.clock.monotonic() - max(self._quiet_since, self._resized_at)
+
     # -- input and control ---------------------------------------------------------------------------------------------
 
     def record_user_input(self) -> None:
@@ -151,6 +157,7 @@ class AgentRun:
         if self.should_read_output:
             self.read_output()  # it was written for the old size
         self.input_watch.record_resize()
+        self._resized_at = self.clock.monotonic()
         self.size = (columns, lines)
         self.child.resize(columns, lines)
         self.recording.record_resize(columns, lines)

@@ -174,6 +174,8 @@ class CapsuleClient:
                 signs=status,
                 intake=InputIntake(**{name: intake[name] for name in InputIntake._fields if name in intake}),
                 reflows=first.get("reflows") is True,
+                quiet_s=float(first.get("quiet_s", 0.0)),
+                has_focus=bool(first["has_focus"]) if "has_focus" in first else None,
             )
         except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
@@ -209,6 +211,11 @@ class CapsuleClient:
         self._on_copied = callback
         with suppress(CapsuleUnreachable):
             self._write_request("copies")
+
+    def report_focus(self, *, has_focus: bool) -> None:
+        """Tell the capsule whether the user is in its terminal in this window. Older capsules ignore it."""
+        with suppress(CapsuleUnreachable):
+            self._write_request("focus", has_focus=has_focus)
 
     async def subscribe_to_status(self, callback: Callable[[terminal_status.TerminalStatus], None]) -> bool:
         """Call `callback` with the foreground program's status, now and on each change.

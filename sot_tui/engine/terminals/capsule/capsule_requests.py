@@ -79,6 +79,8 @@ class CapsuleRequestHandler:
         self._pasting: _PasteInProgress | None = None
         self._pending_paste_end = b""
         """The end marker of an abandoned paste, sent before any further input."""
+        self._focused: set[CapsuleClientConnection] = set()
+        """The connections of the windows in which this terminal has focus. Some may have closed."""
         self._ops: dict[str, Op] = {
             "hello": self._handle_hello,
             "status": self._handle_status,
@@ -86,6 +88,7 @@ class CapsuleRequestHandler:
             "follow": self._subscribe_to_status,
             "copies": self._subscribe_to_clipboard,
             "viewed": self._handle_mark_status_viewed,
+            "focus": self._handle_focus,
             "snapshot": self._handle_snapshot,
             "history": self._handle_scrollback_request,
             "keys": self._handle_keys,
@@ -221,6 +224,12 @@ class CapsuleRequestHandler:
         self._run.foreground.mark_status_viewed()
         yield {}
 
+    def _handle_focus(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+        self._focused = {other for other in self._focused if other.is_connected and other is not viewer}
+        if message.get("has_focus") is True:
+            self._focused.add(viewer)
+        yield {}
+
     # -- screen --------------------------------------------------------------------------------------------------------
 
     def _handle_snapshot(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
@@ -241,6 +250,8 @@ class CapsuleRequestHandler:
             "intake": run.input_watch.read_intake(screen, unread_bytes)._asdict(),
             "inputs": run.inputs,
             "person_s": run.seconds_since_user_input,
+            "quiet_s": run.seconds_without_output,
+            "has_focus": any(other.is_connected for other in self._focused),
             "signs": run.foreground.signs,
         }
         yield from _split_response_into_messages(response, run.emulation.list_rows_changed_since(screen, since))

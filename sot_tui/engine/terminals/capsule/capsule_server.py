@@ -121,6 +121,10 @@ class CapsuleClientConnection:
         self.stalled_at: float | None = None
         """The monotonic time at which the client is dropped unless it reads."""
 
+    @property
+    def is_connected(self) -> bool:
+        return self.connection.fileno() >= 0
+
 
 class CapsuleServer:
     """The socket server of the process that hosts an agent's terminal. The caller's selector watches its sockets."""

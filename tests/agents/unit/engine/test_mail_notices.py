@@ -44,12 +44,16 @@ class Notices:
         self.core = scene.make_core(make_fleet(entry, *rows, sessions={key: session}, mail=mail))
         self.calls = []
         self.reply = True
+        self.is_user_elsewhere = False
         self.turn = None
         self.added = []
         self.on_rescan = lambda: None
         self._rescans = 0
         self.run_in_server_thread = run_inline
-        self.service = mail_notices.MailNoticeService(self.core, self, run_inline)
+        self.service = mail_notices.MailNoticeService(self.core, self, run_inline, self._is_wake_blocked)
+
+    async def _is_wake_blocked(self, _handle):
+        return self.is_user_elsewhere
 
     async def run_for(self, secs):
         async with running(self.service.run):
@@ -216,9 +220,32 @@ async def test_more_mail_in_a_turn_gets_its_own_notice_only_after_a_poll(scene, 
     assert len(notices.added) == count
 
 
+async def test_notice_within_a_turn_expires_while_its_session_is_out_of_sight(scene):
+    notices = Notices(scene, WORKING)
+    notices.turn = "u1"
+    async with running(notices.service.run):
+        await asyncio.sleep(3)
+        notices.core.update_fleet(sessions={})
+        await asyncio.sleep(3)
+        notices.set_turn(None, IDLE)
+        await asyncio.sleep(3)
+    assert notices.calls == ["s"]
+
+
 async def test_notice_within_a_turn_leaves_no_claim_when_the_engine_stops(scene):
     notices = Notices(scene, WORKING)
     notices.turn = "u1"
     await notices.run_for(3)
     assert notices.added
     assert announced_mail.count_unread_if_not_yet_notified(scene.home, "h", "s")
+
+
+@pytest.mark.parametrize(
+    ("is_user_elsewhere", "secs", "is_told"), [(True, 1, True), (False, 55, False), (False, 65, True)]
+)
+async def test_hook_waits_a_minute_behind_a_draft_only_for_a_user_who_is_there(scene, is_user_elsewhere, secs, is_told):
+    notices = Notices(scene, IDLE._replace(agent="claude", channel=BY_SIGNAL_FILE), make_row())
+    notices.is_user_elsewhere = is_user_elsewhere
+    scene.write(mail_signals.get_mail_signal_file(scene.home, scene.environ, "s").path)
+    await notices.run_for(secs)
+    assert ("through its hook" in notices.core.log) == is_told

@@ -315,6 +315,16 @@ def _typed(goal: WakeAttemptMode = WakeAttemptMode.WAKE) -> WakeAttempt:
     return typist
 
 
+@pytest.mark.parametrize(("quiet_s", "wait_s"), [(60.0, 0.0), (1.5, 0.0), (1.0, 0.5), (0.0, 1.5)])
+def test_time_without_output_counts_towards_the_still_period(quiet_s: float, wait_s: float) -> None:
+    attempt = WakeAttempt(WakeAttemptMode.WAKE, AgentStateForWakeDecision(), 100.0)
+    for secs in (0.0, 0.25, 0.5, 1.25, 1.5):
+        step = attempt.choose_next_step(TerminalObservation(free(), quiet_s=quiet_s + secs), 100.0 + secs)
+        if isinstance(step, TypeNewMailNoticeStep):
+            break
+    assert (type(step), secs) == (TypeNewMailNoticeStep, wait_s)
+
+
 def test_typist_presses_enter_and_finishes_once_the_line_stands_alone() -> None:
     typist = _typed()
     assert typist.enter_pending
