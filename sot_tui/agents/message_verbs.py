@@ -23,5 +23,11 @@ def begins_with_writing_verb(line: str) -> bool:
     return bool(re.match(rf"\s*(?:'[^']*/|\S*/)?sot-tui'? +(?:{'|'.join(WRITING_VERBS)})\b", line))
 
 
+def may_need_no_question(description: str) -> bool:
+    """Return whether the description of a request, such as "approve: sot-tui poll", names one of our commands."""
+    command = rf"sot-tui'? +(?:{'|'.join(TALK_VERBS)}|(?:\S+ )?--help)\b|comm-poll\.sh"
+    return bool(re.match(rf"(?:approve[^:]*: )?(?:'[^']*/|\S*/)?(?:{command})", description))
+
+
 def describe_refusal(cause: str) -> str:
     return f"This sot-tui command cannot leave the sandbox: {cause}."

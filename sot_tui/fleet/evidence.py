@@ -13,6 +13,7 @@ its screen. No I/O: the current time is an argument.
 from __future__ import annotations
 
 from sot_tui.agents import catalog, limit_messages
+from sot_tui.agents.message_verbs import may_need_no_question
 from sot_tui.agents.report import (
     BLOCKED,
     DONE,
@@ -31,7 +32,7 @@ from sot_tui.agents.report import (
     StatusReport,
 )
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLink
-from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
@@ -48,6 +49,9 @@ COMMAND_SECS = 600.0
 
 SETTLE_SECS = 6.0
 """How long an agent is given to record the details of a new state, such as a failure's reason or a limit's reset."""
+
+APPROVAL_SECS = 3.0
+"""How long one of our own commands may wait for our approval before it counts as a question to the user."""
 
 RETRY_NEED_SECS = 300.0
 """How long an agent may repeat a request before it needs the user. Claude Code gives up sooner, and Codex never."""
@@ -402,7 +406,7 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
         summary = f"{evidence.ended}, in the middle of a turn" if evidence.interrupted else evidence.ended
         return DerivedAgentState(State.ENDED, evidence.stop_reason or summary, PROCESS, evidence.since)
     if report.is_blocked or evidence.screen.is_blocked:
-        return _derive_blocked_state(report, evidence.screen, entry)
+        return _derive_state_at_dialog(evidence, report, moment)
     if report.state == IDLE and evidence.session_report.state == ERROR and not _tells_outcome(report):
         report = evidence.session_report
     if report.state == ERROR:
@@ -432,6 +436,22 @@ def _derive_state_ignoring_usage_limit(evidence: AgentStateInputs, moment: Momen
             entry.state, entry.summary, REGISTRY, parse_timestamp(entry.status_at), fact=entry.fact
         )
     return _derive_state_if_none_reported(evidence)
+
+
+def _derive_state_at_dialog(evidence: AgentStateInputs, report: StatusReport, moment: Moment) -> DerivedAgentState:
+    if _is_being_approved(evidence, report, moment):
+        return DerivedAgentState(State.WORKING, evidence.session.activity, report.source, report.since or None)
+    return _derive_blocked_state(report, evidence.screen, evidence.entry)
+
+
+def _is_being_approved(evidence: AgentStateInputs, report: StatusReport, moment: Moment) -> bool:
+    """Return whether a dialog has just opened for a command that we may be about to approve."""
+    if not (evidence.in_row and report.state == BLOCKED and report.kind == "permission"):
+        return False
+    description = report.summary or evidence.session_report.summary
+    # Codex reports its dialog a moment before its log or its server names the command.
+    is_unnamed = not description and evidence.session.channel == BY_SERVER
+    return (is_unnamed or may_need_no_question(description)) and not moment.has_reached(report.since + APPROVAL_SECS)
 
 
 def _tells_outcome(report: StatusReport) -> bool:

@@ -243,7 +243,7 @@ class MailNoticeService:
                 if by_server:
                     is_accepted = self._queue_via_server(session)
                 else:
-                    is_accepted = get_adapter(session.agent).queue_message(session, announced_mail.NOTICE)
+                    is_accepted = get_adapter(session.agent).queue_message(session, build_server_notice(session))
                 if not is_accepted:
                     raise ConnectionError("Codex did not take the notice")
             except TimeoutError:  # the notice may still arrive, so the claim stays

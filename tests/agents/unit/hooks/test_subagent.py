@@ -100,5 +100,6 @@ def test_ancestry_walk_cannot_tell_a_subagent_from_its_session() -> None:
     skill = root / "sot_tui/skills/sot-comm/SKILL.md"
     told = " ".join(skill.read_text(encoding="utf-8").split())
     assert (
-        "A subagent, and an agent that you start inside your session, has no address: it neither sends nor reads" in told
+        "A subagent, and an agent that you start inside your session, has no address: it neither sends nor reads"
+        in told
     )
