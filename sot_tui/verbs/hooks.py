@@ -181,7 +181,7 @@ def _install_hooks(
     sandbox_rules = WITH_HOOKS[agent].sandbox_rules
     if sandbox_rules and sandbox_rules not in files:
         print_result(
-            "  its sandbox blocks the message commands; to allow them: "
+            "  its sandbox blocks the message commands; to allow them in any terminal: "
             f"{qualify_program_path_in_command(SANDBOX_STEP, os.environ)}"
         )
     _warn_if_hooks_disabled(home, target)

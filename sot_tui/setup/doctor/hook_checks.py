@@ -122,7 +122,7 @@ def _check_sandbox_rules(definition: AgentDefinition) -> list[DoctorFinding]:
         f"{definition.config_folder(os.environ)}/{definition.sandbox_rules}"
     ):
         return []
-    fact = "blocks the message commands, so it cannot send messages"
+    fact = "blocks the message commands, so in other terminals it asks you before each"
     return [warn(f"sandbox of {definition.key}", fact, SANDBOX_STEP)]
 
 
