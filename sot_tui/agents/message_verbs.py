@@ -14,7 +14,7 @@ GIT_VERBS = ("show", "plan")
 """Those that may start the git on their PATH."""
 
 ALONE_IN_CALL = "alone in its own call (no `cd`, `&&`, pipe, `$(…)` or script), with its text in single quotes"
-ESCALATE = "Your sandbox blocks sot-tui, so request escalated permissions for each of its commands whenever you may"
+ESCALATE = "sot-tui fails inside a sandbox, so request escalated permissions for each of its commands whenever you may"
 """For an agent that `escalates_commands`. It is true in every mode, which the user can change at any time."""
 
 

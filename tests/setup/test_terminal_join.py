@@ -51,8 +51,8 @@ def test_each_session_has_its_own_address_until_it_ends_after_setup(box, claude)
     box.run("setup", "--yes")
     first = claude()
     second = claude(CLAUDE_ENV_FILE=f"{Path.home()}/env")
-    assert "You are @alpha-term-box " in first.hook("session-start", source="startup")
-    assert "You are @alpha-term2-box " in second.hook("session-start", source="startup")
+    assert "You are @alpha-term-box, " in first.hook("session-start", source="startup")
+    assert "You are @alpha-term2-box, " in second.hook("session-start", source="startup")
     box.join()
     assert "filed" in first.run("sot-tui send @alpha-term2-box hello")
     second.hook("session-end", reason="clear")
@@ -67,7 +67,7 @@ def test_next_session_takes_the_address_of_a_killed_one(box, claude):
     killed.hook("session-start")
     killed.process.kill()
     killed.process.wait()
-    assert "You are @alpha-term-box " in claude().hook("session-start")
+    assert "You are @alpha-term-box, " in claude().hook("session-start")
     assert len(list(Path(box.env["XDG_STATE_HOME"]).glob("sot/tui/terminals/*/*.txt"))) == 1
 
 
@@ -83,8 +83,8 @@ def test_session_keeps_and_never_leaves_an_address_that_the_user_joined_before(b
     box.run("setup", "--yes")
     box.run("join", "--name", "mine")
     first = claude()
-    assert "You are @mine " in first.hook("session-start", session_id="a")
-    assert "You are @alpha-term-box " in claude().hook("session-start", session_id="b")
+    assert "You are @mine, " in first.hook("session-start", session_id="a")
+    assert "You are @alpha-term-box, " in claude().hook("session-start", session_id="b")
     first.hook("session-end")
     assert "mine" in box.read_registry()["agents"]
 

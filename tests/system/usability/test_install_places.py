@@ -165,12 +165,12 @@ def test_remedy_is_named_if_the_sandbox_blocks_messages(run, monkeypatch):
     assert step in run("hooks install --agent codex")[1]
     assert step in run("doctor")[1]
     monkeypatch.setattr(os, "environ", {**os.environ, "CODEX_THREAD_ID": "1"})
-    assert step not in run("poll")[1]
+    assert "sandbox" not in run("poll")[1]
     monkeypatch.setattr(os, "access", lambda _path, mode, **_: mode != os.W_OK)
-    assert step in run("poll")[1]
+    assert "again with escalated permissions" in run("poll")[1]
     run(step)
     assert step not in run("doctor")[1]
-    assert "alone on its line" in run("poll")[1]
+    assert "again, alone in its own call" in run("poll")[1]
 
 
 @pytest.mark.parametrize("library", ["textual-6.1.0", "pyte-0.8.0", "rich-13.0.0"])

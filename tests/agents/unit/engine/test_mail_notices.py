@@ -10,6 +10,7 @@ from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.caller import announced_mail
+from sot_tui.caller.server_notice import build_server_notice
 from sot_tui.comm import inbox
 from sot_tui.engine.mail import notices as mail_notices
 from sot_tui.fleet.values import InboxSummary
@@ -160,7 +161,7 @@ async def test_busy_session_is_told_once_within_its_turn_and_no_hook_repeats_tha
         notices.core.update_fleet(mail={"h": InboxSummary(unread=0, total=1)})
         notices.set_turn(None, IDLE)
         await asyncio.sleep(30)
-    assert (notices.added, notices.calls) == ([("u1", announced_mail.NOTICE)], [])
+    assert (notices.added, notices.calls) == ([("u1", build_server_notice(notices.core.fleet.sessions["h"]))], [])
 
 
 @pytest.mark.parametrize(

@@ -101,7 +101,7 @@ def test_join_stays_pending_if_the_start_hook_is_killed_while_joining(session, m
     context = session.in_row("api").who_am_i()
     monkeypatch.setattr(registry, "update_registry", Mock(side_effect=SystemExit))
     with pytest.raises(SystemExit):
-        start.join_and_build_instructions(session.home, context, session.environ, str(session.cwd), "startup")
+        start.join_at_start(session.home, context, session.environ, str(session.cwd), "startup")
     assert scratch.file_exists(session.home, scratch.pending_join_marker_name("api"))
 
 
@@ -155,7 +155,7 @@ def test_start_hook_retries_a_join_only_for_a_lock_and_only_within_its_deadline(
 
     home = session.in_row("api").home._replace(clock=JumpingClock())
     monkeypatch.setattr(registry, "update_registry", update := Mock(side_effect=fail))
-    start.join_and_build_instructions(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
+    start.join_at_start(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
     assert update.call_count == attempts
 
 
