@@ -31,6 +31,8 @@ def prepare(args: list[str]) -> list[str]:
 
 def explain_certain_failure(args: list[str]) -> str | None:
     """Return the error of a command that the agent's sandbox keeps from working, or None."""
+    if args[0] not in (*message_verbs.TALK_VERBS, *message_verbs.WRITING_VERBS):
+        return None
     home = get_current_comm_home()
     folder = home.path if os.path.exists(home.path) else os.path.dirname(home.path)
     if os.access(folder, os.W_OK) or not os.path.exists(folder):

@@ -53,7 +53,7 @@ def _build_advice(environ: Mapping[str, str], arguments: Sequence[str]) -> str:
         return message_verbs.describe_refusal(cause)
     verb = arguments[0]
     command = briefing.name_program(definition, environ) + f" {verb}" + (" …" if arguments[1:] else "")
-    advice = f"this cannot work inside your sandbox, so nothing was done. Run `{command}` again"
+    advice = f"nothing was done, because the message folder is read-only inside your sandbox. Run `{command}` again"
     if environ.get(SANDBOX_VARIABLE) and not get_adapter(definition.key).escalates_commands:
         return f"{advice}, {message_verbs.ALONE_IN_CALL}"  # our hook then lets it out
     if server_thread.is_let_out_by_rules(definition, environ, verb):

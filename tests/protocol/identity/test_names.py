@@ -211,16 +211,15 @@ def test_start_joins_after_a_lock_held_for_sixteen_seconds(comm_home):
 
     home = session.home._replace(clock=Clock(NOW))
     began = home.clock.monotonic()
-    assert "You are @alpha-" in start.join_and_build_instructions(
-        home, session.who_am_i(), session.environ, str(session.cwd), "startup"
-    )
+    joined = start.join_at_start(home, session.who_am_i(), session.environ, str(session.cwd), "startup")
+    assert joined.handle.startswith("alpha-")
 
 
 def test_later_hooks_retry_a_rows_failed_join_until_it_joins_or_leaves(machine):
     agent = ScriptedClaude(machine)
     machine.start_row("none", *agent.command)
     with lock_held():
-        assert "identity=FAIL" in agent.hook("session-start", "SOT_LOCK_WAIT_SECS=0").result()[1]
+        assert "ERROR: registry lock" in agent.hook("session-start", "SOT_LOCK_WAIT_SECS=0").result()[1]
     agent.hook("prompt", prompt="go").result()
     assert machine.entry().get("state") == "working"
     assert agent.start(COMMAND, "leave").result()[0] == 0

@@ -240,7 +240,7 @@ def test_setting_restores_the_questions(office, agent):
 def test_claude_code_leaves_the_users_own_sandbox_to_talk(office):
     office.write_claude_settings(sandbox={"enabled": True})
     one = office.start("claude", "ann")
-    assert "cannot work inside your sandbox" in office.run(one, "sot-tui send @operator hello")
+    assert "inside your sandbox" in office.run(one, "sot-tui send @operator hello")
     assert "filed" in office.run(one, "sot-tui send @operator hello", dangerouslyDisableSandbox=True)
 
 
