@@ -219,6 +219,7 @@ def test_plan_names_lacking_files_and_can_attach_them(night, machine):
     problems = [warning["problem"].partition(": ")[2] for warning in plan["warnings"] if "lack" in warning["problem"]]
     assert problems == ["spec/requirements.md (not committed)", "installed (ignored)"]
     assert "This task is from spec/tasks.md" in plan["shown_text"]
+    assert "Your folder may not have that file" in plan["shown_text"]
     plan = machine.run_engine_command("plan_tasks", **fields, attach_files=True)
     assert "A copy: [File requirements.md " in plan["shown_text"]
     assert "files" not in [warning["topic"] for warning in plan["warnings"]]

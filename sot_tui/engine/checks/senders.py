@@ -16,7 +16,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.peer_mail import count_senders
 from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.checks.values import CheckReport
-from sot_tui.work.merges.prompts import build_unlanded_work_note
+from sot_tui.work.merges.prompts import add_unlanded_work_exception
 
 if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
@@ -43,7 +43,7 @@ def add_unlanded_senders(home: CommHome, fleet: Fleet, agent: AgentView, report:
     names = tuple(labels.display_name(fleet, sender) for sender in unlanded[-_MAX_NAMES:])
     return CheckReport(
         check._replace(doubts=check.doubts._replace(unlanded_senders=names)),
-        details._replace(fix_prompt=f"{details.fix_prompt}\n\n{build_unlanded_work_note(names)}"),
+        details._replace(fix_prompt=add_unlanded_work_exception(details.fix_prompt, names)),
     )
 
 

@@ -23,6 +23,7 @@ RETURN_TO_BRANCH = (
     "Your work is on a detached head, so it cannot be merged. Please put it on your branch, without changing any file."
 )
 _MAX_LISTED_FILES = 50
+_FIX_CAUSE = "fix the cause in your folder, without weakening the tests or the check."
 _CHANGELOG_REQUEST = " Keep all entries of the changelog, and put none of yours under a released version."
 
 
@@ -30,8 +31,10 @@ def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method
     files = list(dict.fromkeys((*files, *plan.result.changelogs))) if files else files  # git stops at those too
     listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
     if plan.conflicts_with_dropped_work:
-        command = f"git rebase --onto {shlex.quote(plan.target)} {plan.commits.earlier_tips[-1]}"
-        request = f"Please commit your work, run `{command}`, resolve the conflicts, and finish the rebase."
+        boundary = plan.commits.earlier_tips[-1]
+        command = f"git rebase --onto {shlex.quote(plan.target)} {boundary}"
+        request = f"Please commit your work, run `{command}`, resolve the conflicts, and finish the rebase. "
+        request += _describe_boundary(boundary)
         return (
             f"Your branch {plan.source.branch} builds on work that has changed or was dropped since{listing}{request}"
         )
@@ -72,7 +75,8 @@ def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str
         f"Your branch {branch} builds on work that I have rejected. Without that work, your own change does not "
         f"apply to:\n{_format_file_list(files)}\n\n"
         f"Please commit your work, run `git rebase --onto {onto} {boundary}`, resolve the conflicts, and finish the "
-        "rebase. Keep your own change working, and do not bring the rejected work back. "
+        f"rebase. {onto} is your new base, without the rejected work. {_describe_boundary(boundary)} "
+        "Keep your own change working, and do not bring the rejected work back. "
         "If your task makes no sense without it, say so instead."
     )
 
@@ -81,11 +85,16 @@ def build_rebase_prompt(branch: str, base: str, onto: str, boundary: str, files:
     """Return the prompt for a task that is to follow `base`, whose work is `onto`, and conflicts with that."""
     request = (
         f"It is to land on top of that work. Please commit your work, run `git rebase --onto {onto} {boundary}`, "
-        f"resolve the conflicts so that both changes keep working, and finish the rebase. Do not change {base} itself."
+        f"resolve the conflicts so that both changes keep working, and finish the rebase. {onto} holds the work of "
+        f"{base}. {_describe_boundary(boundary)} Do not change {base} itself."
     )
     if any(map(is_changelog, files)):
         request += _CHANGELOG_REQUEST
     return f"Your branch {branch} conflicts with {base}:\n{_format_file_list(files)}\n\n{request}"
+
+
+def _describe_boundary(boundary: str) -> str:
+    return f"{boundary} marks where your own commits begin, so that only they are moved."
 
 
 def build_go_on_prompt(titles: Sequence[str], first_step: str | None) -> str:
@@ -163,16 +172,18 @@ def build_failed_check_prompt(plan: MergePlan, message: str, command: str, outpu
     merged = f", merged with the newer commits of {plan.target}" if plan.commits_behind_target else ""
     return _append_command_output(
         f"{sanitize_line(message)}. `{command}` ran on a clean copy of your work, uncommitted files included{merged}. "
-        "Please fix the cause in your folder, without weakening the tests or the check.",
+        f"Please {_FIX_CAUSE}",
         output,
     )
 
 
-def build_unlanded_work_note(senders: Sequence[str]) -> str:
-    return (
+def add_unlanded_work_exception(prompt: str, senders: Sequence[str]) -> str:
+    """Put the case in which nothing is to be fixed before a failed check's request. Any other prompt stays as it is."""
+    exception = (
         f"You have had mail from {sanitize_line(' and '.join(senders))}, whose changes are neither in your folder nor "
         "in this check. If it fails only for lack of them, change nothing and say so: I can merge the work together."
     )
+    return prompt.replace(f"Please {_FIX_CAUSE}", f"{exception} Otherwise, please {_FIX_CAUSE}", 1)
 
 
 def build_failed_hook_prompt(plan: MergePlan, hook: str, output: Sequence[str]) -> str:

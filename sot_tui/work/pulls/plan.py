@@ -376,7 +376,8 @@ def _plan_for_branch_changed_after_merge(
         blocker=f"#{merged.number} is merged. The commits since then must be rebased before they get a pull request",
         fix_prompt=(
             f"Pull request #{merged.number} has been merged, but your branch has newer commits. Please run `{fetch}` "
-            f"and `git rebase --onto FETCH_HEAD {landed[-1]}`, and resolve any conflicts. Do not push."
+            f"and `git rebase --onto FETCH_HEAD {landed[-1]}`, and resolve any conflicts. FETCH_HEAD is then the "
+            f"newest {plan.base}, and {landed[-1]} is the last of your commits that were merged. Do not push."
         ),
     )
 

@@ -23,6 +23,26 @@ def test_prompt_about_a_failure_is_only_named(repo):
     assert {prompt: describe_failure_in_prompt(prompt) for prompt in summaries} == summaries
 
 
+def test_case_for_changing_nothing_comes_before_the_request_and_the_output(repo):
+    failure = prompts.build_failed_check_prompt(repo.planned(), "The check failed", "make test", ["KeyError"])
+    prompt = prompts.add_unlanded_work_exception(failure, ["shop/rename"])
+    assert prompt.index("change nothing") < prompt.index("fix the cause") < prompt.index("KeyError")
+    assert describe_failure_in_prompt(prompt) == "The check had failed."
+
+
+def test_conflict_markers_are_not_excused_by_unmerged_work(repo):
+    prompt = prompts.build_fix_defects_prompt(repo.planned(), MergeResultDefects(files_with_markers=("a",)))
+    assert prompts.add_unlanded_work_exception(prompt, ["shop/rename"]) == prompt
+
+
+def test_request_to_rebase_says_what_each_commit_is():
+    moved = prompts.build_move_prompt("wt/b", "aaa111", "bbb222", ["a"])
+    chained = prompts.build_rebase_prompt("wt/b", "wt/a", "aaa111", "bbb222", ["a"])
+    assert "aaa111 is your new base" in moved
+    assert "aaa111 holds the work of wt/a" in chained
+    assert all("bbb222 marks where your own commits begin" in prompt for prompt in (moved, chained))
+
+
 def test_users_own_prompt_about_the_branch_is_shown():
     turns = ((PROMPT, "Your branch name is wrong, so rename it"), (ANSWER, "Renamed"))
     (exchange,) = pair_prompts_with_answers(TranscriptEntry(*turn) for turn in turns)

@@ -269,8 +269,11 @@ class ListReading:
         if headings:
             text += f", under “{headings}”"
         text += ". Do only this task."
-        if path:
-            # If each agent ticked its task, they would all conflict.
+        # If each agent ticked its task, they would all conflict.
+        if is_in_project:
+            # A worktree has only what is committed when its task starts, which may be hours from now.
+            text += " Your folder may not have that file. If it does, leave it unchanged, even where it says otherwise."
+        elif path:
             text += " Leave that file unchanged, even where it says otherwise."
         if lines:
             text += f" The list also says:\n\n{join_lines(lines)}"
