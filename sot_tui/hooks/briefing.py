@@ -5,7 +5,7 @@ Each job has one command, and an agent gets only the advice that is true for its
 
 from __future__ import annotations
 
-from sot_tui.agents import abilities, catalog, trusted_program
+from sot_tui.agents import abilities, catalog, poll_command, trusted_program
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.message_verbs import ALONE_IN_CALL, ESCALATE
 from sot_tui.base import program as own_program
@@ -37,16 +37,26 @@ _REPORT = (
     "`SITREP-WAITING: for whom`, or `SITREP-QUESTION: what your user must decide`. That is how you ask your user; "
     "`{program} ask @operator` is only for a question while you go on working."
 )
+_READ_TYPED_MAIL = f"When you are told that you have mail, read it with `{poll_command.SCRIPT}`."
+"""The typed notice names this command, and opencode is allowed no other."""
+_REPORT_ON_SCREEN = (
+    "End a turn that finishes work with the line `SITREP: what you did`. Ask your user as you always do; "
+    "`{program} ask @operator` is only for a question while you go on working."
+)
+"""A report that is read from the screen becomes the agent's summary, but does not set its state."""
 
 
 def build_greeting(definition: AgentDefinition, environ: Mapping[str, str], address: str) -> str:
     """Return the briefing of an agent that is no planned task. `environ` is the agent's."""
-    is_woken = definition in catalog.PROTOCOL_AGENTS or abilities.is_woken_by_typing(definition)
+    is_protocol_agent = definition in catalog.PROTOCOL_AGENTS
+    is_woken = is_protocol_agent or abilities.is_woken_by_typing(definition)
     ask = f"{_ASK} {_WAIT}" if is_woken else _ASK
-    templates = [_LIST, _SEND, ask, f"{READ_MAIL} {_ANSWER}", _PLAN, _REPORT, RIGHTS]
+    read_mail = READ_MAIL if is_protocol_agent else _READ_TYPED_MAIL
+    report = _REPORT if is_protocol_agent else _REPORT_ON_SCREEN
+    templates = [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _PLAN, report, RIGHTS]
     program = name_program(definition, environ)
     points = [template.format(program=program) for template in templates]
-    if definition in catalog.PROTOCOL_AGENTS:  # we approve only their commands
+    if is_protocol_agent:  # we approve only their commands
         points.insert(0, describe_how_to_run(definition))
     return format_briefing(_OPENING.format(address=address), points)
 

@@ -1,7 +1,7 @@
 """Tells the agent of a planned task what it needs to work alone: its check, how to report, and how to write to others.
 
 Claude Code gets the briefing from its start hook, and Codex as developer instructions. Both keep it through a resume
-or a compaction. Any other agent gets it with its first prompt, and so do those two if their own way is closed.
+or a compaction. `row_briefing.py` has the other vendors' ways. An agent with no open way gets it in its first prompt.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from sot_tui.hooks import briefing, disabled_hooks
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.planned.values import PlannedTask
 
@@ -72,7 +73,15 @@ def build_own_briefing(home: CommHome, environ: Mapping[str, str], agent: str, a
     task = find_own_task(home, environ)
     if task:
         return build_briefing(task.own.task._replace(agent=agent), environ, has_siblings=bool(task.siblings))
-    return briefing.build_greeting(catalog.get_agent_definition(agent), environ, address) if address else ""
+    return briefing.build_greeting(_load_definition(home, environ, agent), environ, address) if address else ""
+
+
+def _load_definition(home: CommHome, environ: Mapping[str, str], agent: str) -> AgentDefinition:
+    if agent in catalog.BUILT_IN:
+        return catalog.BUILT_IN[agent]
+    from sot_tui.agents.custom_agents import load_agent_definitions  # noqa: PLC0415  (no hook needs it)
+
+    return load_agent_definitions(home.disk, environ).tables.get(agent, catalog.SHELL)
 
 
 def build_first_prompt(home: CommHome, task: PlannedTask, environ: Mapping[str, str], *, has_siblings: bool) -> str:
