@@ -153,7 +153,7 @@ class TaskRecovery:
         has_begun = agent.row is not None and self._runs_with_conversation.get(stored.task.id) == agent.row.run_stamp
         if has_begun or not has_readable_conversation(agent):
             return CONTINUE_PROMPT
-        return await build_first_prompt(self._core, stored.task, self._get_environment(stored))
+        return await build_first_prompt(self._core, stored.task, stored.row, self._get_environment(stored))
 
     def _get_environment(self, stored: StoredTask) -> Mapping[str, str]:
         return self._core.get(TerminalServices).require_rows().get_start_environment(stored.row) or self._core.environ

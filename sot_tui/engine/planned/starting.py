@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, UnreadableError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CreateRow, EventTopic
@@ -29,7 +30,7 @@ from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.hooks import task_briefing
+from sot_tui.hooks import row_briefing, task_briefing
 from sot_tui.work import git, side_folders, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.checks.inputs import read_approved_check
@@ -52,7 +53,10 @@ class _ProgramNotFound(RefusedError):
         self.program = program
 
 
-async def build_first_prompt(core: EngineCore, task: PlannedTask, environ: Mapping[str, str]) -> str:
+async def build_first_prompt(core: EngineCore, task: PlannedTask, row: str, environ: Mapping[str, str]) -> str:
+    """Return the first prompt of a task whose agent has been started in the terminal `row`."""
+    if await core.pool.run(row_briefing.was_briefed, paths.row_folder(core.environ, row)):
+        return task.text
     has_siblings = core.get(TaskStore).has_siblings(task)
     build = partial(task_briefing.build_first_prompt, core.home, task, environ, has_siblings=has_siblings)
     return await core.pool.run(build)
@@ -125,7 +129,7 @@ class TaskStart:
         if task.name:
             marks = UserPreferencesFile(core.home, core.environ)
             await core.pool.run(partial(marks.update_preferences, agent_id, {"name": task.name}))
-        prompt = await build_first_prompt(core, task, self._environ)
+        prompt = await build_first_prompt(core, task, row, self._environ)
         sent = await send_first_task(self._context, agent_id, prompt, task.prompt_id)
         if not sent.succeeded:
             raise RefusedError(sent.reason)

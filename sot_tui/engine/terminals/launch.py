@@ -9,7 +9,7 @@ import os
 import shlex
 import uuid
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import (
@@ -37,6 +37,13 @@ from sot_tui.engine.terminals.environment.agent_environment import (
 )
 from sot_tui.engine.terminals.resume import resuming
 from sot_tui.hooks import install_targets, row_setup
+from sot_tui.hooks.row_briefing import (
+    AgentLaunch,
+    LaunchBriefing,
+    drop_inherited_briefing,
+    plan_briefing,
+    write_briefing,
+)
 from sot_tui.setup import scripts
 from sot_tui.work import earlier_changes, project_environment
 from sot_tui.work.shell.running import COMMANDS_VARIABLE
@@ -71,6 +78,7 @@ class LaunchPlan:
     """As in `Row`."""
     model: chosen_model.ModelChoice | None = None
     """The model that replaces the one in the terminal's arguments."""
+    briefing: LaunchBriefing = field(default_factory=LaunchBriefing)
 
     @property
     def display_command(self) -> str:
@@ -94,7 +102,7 @@ def plan_launch(
     """
     environ = shell.call.environ
     definition = _load_agent_definition(home, environ, row.agent)
-    agent_env = build_environment(row, definition, environ, engine_info, project_env)
+    agent_env = drop_inherited_briefing(build_environment(row, definition, environ, engine_info, project_env))
     own_env = project_environment.strip_other_project_variables(environ, row.root)
     # The program is looked for on more paths than the agent inherits.
     searched = (own_env.get("PATH", ""), environ.get("PATH", os.defpath), shell.caller_path, engine_info.path)
@@ -146,26 +154,29 @@ def plan_launch(
     tail = (*_build_prompt_arguments(definition, row.task_argument), *positional)
 
     # Add the variables and arguments that connect the agent to sot-tui.
-    # Only the opencode that has this flag is known to add our rule to the user's, and not to replace one of theirs.
-    allowed = row_setup.list_allowed_poll_commands(agent_env, row.cwd) if server_flag else []
-    agent_env |= row_setup.build_launch_env_variables(
-        home, definition, agent_env, allows_poll=poll_command.SCRIPT in allowed
-    )
-    if _find_sandbox(row):
-        agent_env[SANDBOX_VARIABLE] = "1"
+    agent_env |= _build_setup_variables(home, row, definition, agent_env, has_server_flag=bool(server_flag))
     address = _choose_address_to_join(row, definition, engine_info)
     setup = _build_setup_arguments(
         home, row, definition._replace(start=(*added, *options)), agent_env, conversation, address
     )
+    function = " ".join((shell.variables.definition, *added)) if script else ""
+    briefing = plan_briefing(home, AgentLaunch(definition, row_folder, agent_env, program, head[1:], function), address)
+    agent_env |= briefing.variables
     agent_argv = (*head, *tail)
-    argv = (*head, *setup, *_pass_on_trust(row, agent_env), *tail)
+    argv = (
+        *briefing.strip_replaced_options(definition, head),
+        *setup,
+        *briefing.arguments,
+        *_pass_on_trust(row, agent_env),
+        *tail,
+    )
     if definition.server:
         argv = _add_server_arguments(definition, argv, agent_argv[1:], row_folder)
     if address:
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", address, *argv)
     loads_conversation = bool(old_conversation) and definition.loads_conversation_late
     # The agent chooses the id of a fork itself.
-    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation, model)
+    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation, model, briefing)
 
 
 def _choose_address_to_join(row: Row, definition: AgentDefinition, engine_info: EngineLocations) -> str:
@@ -200,6 +211,18 @@ def _build_command_or_shell_argv(row: Row, definition: AgentDefinition, environ:
         return (find_program(program, environ, *definition.search), *rest)
     user_shell = environ.get("SHELL", "")
     return (user_shell if is_executable(user_shell) else "/bin/sh",)
+
+
+def _build_setup_variables(
+    home: CommHome, row: Row, definition: AgentDefinition, agent_env: Mapping[str, str], *, has_server_flag: bool
+) -> dict[str, str]:
+    # Only the opencode that has this flag is known to add our rule to the user's, and not to replace one of theirs.
+    allowed = row_setup.list_allowed_poll_commands(agent_env, row.cwd) if has_server_flag else []
+    allows_poll = poll_command.SCRIPT in allowed
+    variables = row_setup.build_launch_env_variables(home, definition, agent_env, allows_poll=allows_poll)
+    if _find_sandbox(row):
+        variables[SANDBOX_VARIABLE] = "1"
+    return variables
 
 
 def _build_setup_arguments(
@@ -343,6 +366,7 @@ def prepare_launch(
     launch = plan_launch(home, row, shell, engine_info, resumes=resumes, project_env=project_env)
     scripts.write_scripts_to_private_folder(home, get_helper_scripts_folder(environ))
     row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
+    write_briefing(home, paths.row_folder(environ, row.id), launch.briefing)
     if sandbox := _find_sandbox(row):
         place = _find_sandbox_place(row)
         sandboxing.create_writable_folders(place)
