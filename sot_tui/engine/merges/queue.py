@@ -2,7 +2,7 @@
 
 A repository has one landing at a time. A merge is stored before the command that queues it returns. After a restart
 every unfinished merge runs again, and looks up its id in the repository's list of merges to see whether it was already
-made. This module sends nothing to agents.
+made. This module prompts no agent.
 
 A *job* is one branch's merge, and a *batch* is the jobs that were confirmed together. A job *stays* if it is left out
 of its batch's landing, for example because it conflicts.
@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.git.offers import read_offers
 from sot_tui.base.json_values import decode_value
@@ -31,7 +32,7 @@ from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.merges import UNDOING, MergeQueueEntry, MergeState, count_pending_merges
 from sot_tui.fleet.queries import branch_titles
-from sot_tui.fleet.queries.checkout_agents import list_agents_in_checkout
+from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import mark_present
 from sot_tui.work.merges.context import MergeResult, MergeStage
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.agent_view import AgentView
     from sot_tui.pulls.values import RequestEnd
 
 MAX_FINISHED_MERGES = 50
@@ -326,6 +328,7 @@ class MergeQueue:
                 await self._core.get(PullRequestPoller).publish_cached_statuses()
             if any(result.is_offered for result in results.values()):
                 await self.follow_offers({})  # likewise
+            await self._send_commit_notes(self._jobs[key] for key in self._select_pending(ids) if results[key].commit)
             jobs = [self._jobs[key] for key in self._select_pending(ids)]
             is_cancelled = any(job.cancel_requested for job in jobs)
             for job in jobs:
@@ -432,15 +435,20 @@ class MergeQueue:
 
     async def _mark_turn_seen(self, job: MergeJob) -> None:
         """After a merge, mark the agent's last turn as seen by the user, unless it ended after the merge was queued."""
-        fleet = self._core.fleet
         now = self._core.home.clock.now()
-        agent = get_roster(fleet).find(job.progress.agent_id)
-        agents = [agent] if agent else []
-        if job.progress.is_commit:  # it holds the work of all who share the checkout
-            agents = list_agents_in_checkout(fleet, job.request.shown.folder) or agents
-        for agent in agents:
+        for agent in self._list_authors(job):
             if agent.has_unseen_result(now) and (agent.status(now).since or 0.0) <= job.queued_at:
                 await self._run_command(MarkTurnSeen(agent.id))
+
+    async def _send_commit_notes(self, jobs: Iterable[MergeJob]) -> None:
+        sessions = [agent.session for job in jobs for agent in self._list_authors(job) if agent.session]
+        if sessions:
+            await self._in_thread(send_commit_notes, self._core.home, self._core.environ, sessions)
+
+    def _list_authors(self, job: MergeJob) -> list[AgentView]:
+        fleet = self._core.fleet
+        agent = get_roster(fleet).find(job.progress.agent_id)
+        return list_authors(fleet, agent, job.request.shown.folder, is_commit=job.progress.is_commit)
 
     # -- state ---------------------------------------------------------------------------------------------------------
 

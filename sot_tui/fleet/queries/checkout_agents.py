@@ -23,3 +23,9 @@ def list_agents_in_checkout(fleet: Fleet, top: str) -> list[AgentView]:
         return top == (git.top if git else agent.work_folder)
 
     return [agent for agent in get_roster(fleet) if works_there(agent)]
+
+
+def list_authors(fleet: Fleet, agent: AgentView | None, top: str, *, is_commit: bool) -> list[AgentView]:
+    """Return the agents whose work a merge holds. A commit in a main checkout holds that of all who share it."""
+    sharing = list_agents_in_checkout(fleet, top) if is_commit else []
+    return sharing or ([agent] if agent else [])

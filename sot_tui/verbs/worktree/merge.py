@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from functools import partial
 
+from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.git.commit_body import add_task
@@ -27,6 +28,7 @@ from sot_tui.fleet.planned.public_text import read_public_texts
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
+from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.roster import get_roster
 from sot_tui.servers.outcomes import list_servers_with_open_tasks
@@ -55,6 +57,8 @@ from sot_tui.work.remove_worktree import RemovalConsent
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.wire.machines.stored import RemoteMachine
 
@@ -299,10 +303,17 @@ class _MergeCommand:
             return self._rehearse(tasks)
         with showing_as_landing(self._home, [merge.agent for merge in merges if merge.can_start]):
             if not confirmed_requests:
-                return landing.land_tasks(self._context, tasks)
+                results = landing.land_tasks(self._context, tasks)
+                self._send_commit_notes(merge for merge, result in zip(merges, results, strict=True) if result.commit)
+                return results
             message = args.values_by_option_name.get("--message", "").strip()
             choices = sending.SendingOptions(message, args.has_option("--draft"))
             return sending.send_tasks(self._context, tasks, confirmed_requests, choices)
+
+    def _send_commit_notes(self, merges: Iterable[PlannedMerge]) -> None:
+        for merge in merges:
+            authors = list_authors(self._fleet, merge.agent, merge.plan.source.path, is_commit=merge.plan.is_in_place)
+            send_commit_notes(self._home, os.environ, (agent.session for agent in authors if agent.session))
 
     def _plan_merges(self, agents: list[AgentView], *, for_request: bool) -> tuple[list[PlannedMerge], int]:
         """Return the plans in merge order and the exit code so far, and set `_titles`.
