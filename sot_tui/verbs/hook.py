@@ -310,6 +310,7 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
     is_main = not call.is_from_subagent
     if is_main and call.event in {"prompt", "after-tool"}:
         signal_file.create_flag_file(mail_signals.TURN)
+        _pass_on_commit_note(call, signal_file)
     match call.event:
         case "watch" if signal_file.path:
             from sot_tui.hooks import mail_notice  # noqa: PLC0415  (as above)
@@ -341,6 +342,17 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
                 signal_file.delete_flag_file(mail_signals.TURN)
             return continues
     return False
+
+
+def _pass_on_commit_note(call: _HookInvocation, signal_file: NewMailSignalFile) -> None:
+    if call.event != "prompt":
+        return
+    from sot_tui.agents.channels import commit_note  # noqa: PLC0415  (as above)
+
+    if signal_file.has_flag_file(commit_note.FLAG):
+        context = {"hookEventName": "UserPromptSubmit", "additionalContext": commit_note.TEXT}
+        _print_json_line({"hookSpecificOutput": context})
+        signal_file.delete_flag_file(commit_note.FLAG)
 
 
 def _record_model_switch(home: CommHome, call: _HookInvocation) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.agents.channels import commit_note
 from sot_tui.caller.announced_mail import NOTICE
 from sot_tui.engine.client import ReadInbox, YesNoUnknown
 from tests.answers.scripted_claude import SILENT
@@ -32,6 +33,14 @@ def test_bell_text_is_ignored_and_only_new_mail_brings_the_fixed_notice(claude, 
     assert claude.hook("bell", file_path=bell).result() == SILENT
     mail(comm_home)
     assert [claude.hook("bell", file_path=path).result() for path in ("/other", bell, bell)] == [SILENT, WOKEN, SILENT]
+
+
+def test_note_of_a_commit_comes_once_with_the_next_prompt(claude, bell):
+    Path(f"{bell}.{commit_note.FLAG}").touch()
+    assert claude.hook("bell", file_path=bell).result() == SILENT
+    output = json.loads(claude.hook("prompt", prompt="go").result()[1])["hookSpecificOutput"]
+    assert output == {"hookEventName": "UserPromptSubmit", "additionalContext": commit_note.TEXT}
+    assert claude.hook("prompt", prompt="go on").result() == SILENT
 
 
 async def test_dashboard_knows_that_a_bell_has_announced_a_message(claude, bell, comm_home):
