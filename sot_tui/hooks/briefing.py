@@ -39,11 +39,6 @@ _REPORT = (
 )
 _READ_TYPED_MAIL = f"When you are told that you have mail, read it with `{poll_command.SCRIPT}`."
 """The typed notice names this command, and opencode is allowed no other."""
-_REPORT_ON_SCREEN = (
-    "End a turn that finishes work with the line `SITREP: what you did`. Ask your user as you always do; "
-    "`{program} ask @operator` is only for a question while you go on working."
-)
-"""A report that is read from the screen becomes the agent's summary, but does not set its state."""
 
 
 def build_greeting(definition: AgentDefinition, environ: Mapping[str, str], address: str) -> str:
@@ -52,8 +47,7 @@ def build_greeting(definition: AgentDefinition, environ: Mapping[str, str], addr
     is_woken = is_protocol_agent or abilities.is_woken_by_typing(definition)
     ask = f"{_ASK} {_WAIT}" if is_woken else _ASK
     read_mail = READ_MAIL if is_protocol_agent else _READ_TYPED_MAIL
-    report = _REPORT if is_protocol_agent else _REPORT_ON_SCREEN
-    templates = [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _PLAN, report, RIGHTS]
+    templates = [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _PLAN, _REPORT, RIGHTS]
     program = name_program(definition, environ)
     points = [template.format(program=program) for template in templates]
     if is_protocol_agent:  # we approve only their commands
