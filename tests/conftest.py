@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
-from sot_tui.agents.trusted_program import WritableFolders
+from sot_tui.agents.talk.trusted_program import WritableFolders
 from tests.support import host
 from tests.support.failure_limit import share_failure_count
 from tests.support.isolation import build_neutral_environ, hide_agents

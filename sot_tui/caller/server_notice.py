@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.message_verbs import ESCALATE
+from sot_tui.agents.talk.message_verbs import ESCALATE
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.caller.announced_mail import NOTICE
 

@@ -13,7 +13,6 @@ its screen. No I/O: the current time is an argument.
 from __future__ import annotations
 
 from sot_tui.agents import catalog, limit_messages
-from sot_tui.agents.message_verbs import may_need_no_question
 from sot_tui.agents.report import (
     BLOCKED,
     DONE,
@@ -34,6 +33,7 @@ from sot_tui.agents.report import (
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLink
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
+from sot_tui.agents.talk.message_verbs import may_need_no_question
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple

@@ -5,9 +5,10 @@ Each job has one command, and an agent gets only the advice that is true for its
 
 from __future__ import annotations
 
-from sot_tui.agents import abilities, catalog, poll_command, trusted_program
+from sot_tui.agents import abilities, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.message_verbs import ALONE_IN_CALL, ESCALATE
+from sot_tui.agents.talk import poll_command, trusted_program
+from sot_tui.agents.talk.message_verbs import ALONE_IN_CALL, ESCALATE
 from sot_tui.base import program as own_program
 from sot_tui.base.light_typing import TYPE_CHECKING
 

@@ -9,8 +9,9 @@ from __future__ import annotations
 import os
 import shlex
 
-from sot_tui.agents import catalog, poll_command, trusted_program
+from sot_tui.agents import catalog
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.agents.talk import poll_command, trusted_program
 from sot_tui.base import program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -102,7 +103,7 @@ def _approve_command(request: CommandRequest, environ: Mapping[str, str]) -> str
         request = request._replace(line=f"{program.NAME} poll")
     if not environ.get("SOT_WORKSPACE_ID"):
         return ""
-    from sot_tui.agents.message_commands import encode_arguments  # noqa: PLC0415  (slow to import)
+    from sot_tui.agents.talk.message_commands import encode_arguments  # noqa: PLC0415  (slow to import)
     from sot_tui.hooks.approval import decision  # noqa: PLC0415  (as above)
 
     home = get_current_comm_home()

@@ -28,7 +28,7 @@ def deny_question(event: HookInput, environ: Mapping[str, str]) -> dict[str, obj
 
 
 def deny_message(event: HookInput, environ: Mapping[str, str], line: str, cause: str) -> dict[str, object] | None:
-    from sot_tui.agents import message_verbs  # noqa: PLC0415  (hooks must start fast)
+    from sot_tui.agents.talk import message_verbs  # noqa: PLC0415  (hooks must start fast)
 
     if _is_nobody_asked(event, environ) and message_verbs.begins_with_writing_verb(line):
         return deny_call(message_verbs.describe_refusal(cause))

@@ -17,9 +17,10 @@ import re
 from functools import partial
 from itertools import pairwise
 
-from sot_tui.agents import poll_command, start_options, trusted_program
+from sot_tui.agents import start_options
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import HookSpec
+from sot_tui.agents.talk import poll_command, trusted_program
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.siblings import find_own_task

@@ -9,8 +9,9 @@ from __future__ import annotations
 import os
 import sys
 
-from sot_tui.agents import catalog, trusted_program
-from sot_tui.agents.message_commands import parse_message_command
+from sot_tui.agents import catalog
+from sot_tui.agents.talk import trusted_program
+from sot_tui.agents.talk.message_commands import parse_message_command
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.siblings import find_own_task

@@ -2,12 +2,14 @@
 
 import json
 import os
+from functools import partial
 
 import pytest
 
 from sot_tui.agents.custom_agents import load_agent_definitions
+from sot_tui.agents.talk import row_briefing
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.hooks import row_briefing
+from sot_tui.hooks import task_briefing
 
 pytestmark = pytest.mark.usefixtures("comm_home")
 
@@ -21,7 +23,8 @@ def plan(agent, *options, variables=None, runs=None, **fields):
     definition = load_agent_definitions(home.disk, os.environ).tables[agent]
     definition = definition._replace(program=runs or definition.program)
     launch = row_briefing.AgentLaunch(definition, "/row", {**os.environ, **(variables or {})}, "/none", options)
-    return row_briefing.plan_briefing(home, launch._replace(**fields), "ann")
+    brief = partial(task_briefing.build_own_briefing, home, launch.environ, definition.key, "ann")
+    return row_briefing.plan_briefing(launch._replace(**fields), brief)
 
 
 @pytest.mark.parametrize("agent", ["copilot", "opencode", "pi", "qwen"])

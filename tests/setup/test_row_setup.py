@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents import catalog, poll_command, trusted_program
+from sot_tui.agents import catalog
 from sot_tui.agents.sandboxes import codex_requests
 from sot_tui.agents.sessions import codex_settings
+from sot_tui.agents.talk import poll_command, trusted_program
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup

@@ -6,14 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.agents import catalog, trusted_program
+from sot_tui.agents import catalog
 from sot_tui.agents.channels import server_forms
 from sot_tui.agents.doors import server_companion
 from sot_tui.agents.sandboxes import codex_requests
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions import codex_settings
 from sot_tui.agents.sessions.codex_settings import ThreadMode, ThreadSettings
-from sot_tui.agents.trusted_program import WritableFolders
+from sot_tui.agents.talk import trusted_program
+from sot_tui.agents.talk.trusted_program import WritableFolders
 from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup

@@ -10,8 +10,8 @@ import tomllib
 import pytest
 
 from sot_tui.agents import catalog
-from sot_tui.agents.message_commands import decode_arguments, parse_message_command
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.agents.talk.message_commands import decode_arguments, parse_message_command
 from sot_tui.base import program
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, names, questions

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog, permission_modes
-from sot_tui.agents.message_commands import parse_message_command
 from sot_tui.agents.sessions import codex_settings
 from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.talk.message_commands import parse_message_command
 from sot_tui.base import paths
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from sot_tui.agents import poll_command, trusted_program
-from sot_tui.agents.trusted_program import WritableFolders
+from sot_tui.agents.talk import poll_command, trusted_program
+from sot_tui.agents.talk.trusted_program import WritableFolders
 from sot_tui.base import paths, program
 
 pytestmark = pytest.mark.guard
@@ -78,7 +78,7 @@ def test_nothing_is_trusted_if_a_link_leads_from_the_program_into_the_workspace(
 
 @pytest.mark.usefixtures("installed")
 def test_nothing_is_trusted_if_the_agent_can_edit_our_source():
-    source = WritableFolders((os.path.dirname(trusted_program.__file__).removesuffix("/agents"),))
+    source = WritableFolders((os.path.dirname(trusted_program.__file__).removesuffix("/agents/talk"),))
     assert trusted_program.list_trusted_programs(ENVIRON, source) == []
 
 

@@ -16,9 +16,10 @@ import socket
 import sys
 import time
 
-from sot_tui.agents import catalog, codex, trusted_program
+from sot_tui.agents import catalog, codex
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import server_companion
+from sot_tui.agents.talk import trusted_program
 from sot_tui.base import processes
 from sot_tui.base.light_typing import TYPE_CHECKING
 

@@ -20,7 +20,7 @@ import threading
 import time
 from contextlib import suppress
 
-from sot_tui.agents import codex, message_verbs, start_options, trusted_program
+from sot_tui.agents import codex, start_options
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, RIGHTS
 from sot_tui.agents.sandboxes import codex_requests
@@ -28,6 +28,7 @@ from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
+from sot_tui.agents.talk import message_verbs, trusted_program
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING

@@ -14,11 +14,12 @@ import stat
 import sys
 from glob import glob
 
-from sot_tui.agents import claude, trusted_program
-from sot_tui.agents.message_verbs import TASK_VERBS
+from sot_tui.agents import claude
 from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
+from sot_tui.agents.talk import trusted_program
+from sot_tui.agents.talk.message_verbs import TASK_VERBS
 from sot_tui.base import program as own_program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING

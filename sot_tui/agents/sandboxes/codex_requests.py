@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import message_verbs, poll_command, trusted_program
 from sot_tui.agents.sandboxes import codex_rules, codex_shell
 from sot_tui.agents.sandboxes.codex_shell import POSIX_SHELLS, ShellCall
 from sot_tui.agents.sessions import codex_settings
 from sot_tui.agents.shell_words import has_quoted_backslash, split_here_document, split_literal_words
+from sot_tui.agents.talk import message_verbs, poll_command, trusted_program
 from sot_tui.base import program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.codex_settings import ThreadSettings
-    from sot_tui.agents.trusted_program import WritableFolders
+    from sot_tui.agents.talk.trusted_program import WritableFolders
 
 _SHELLS = frozenset(f"{folder}/{name}" for folder in ("/bin", "/usr/bin") for name in POSIX_SHELLS)
 _DECISION_MODULE = "sot_tui.hooks.task_permission"

@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.talk import row_briefing
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, UnreadableError, describe_error
 from sot_tui.engine.checks.store import CheckStore
@@ -30,7 +31,7 @@ from sot_tui.engine.terminals.starting import start_terminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.hooks import row_briefing, task_briefing
+from sot_tui.hooks import task_briefing
 from sot_tui.work import git, side_folders, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.checks.inputs import read_approved_check

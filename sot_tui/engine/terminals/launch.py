@@ -10,22 +10,23 @@ import shlex
 import uuid
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import (
-    arguments,
-    catalog,
-    chosen_model,
-    conversations,
-    custom_agents,
-    permission_modes,
-    poll_command,
-)
+from sot_tui.agents import arguments, catalog, chosen_model, conversations, custom_agents, permission_modes
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import own_server
 from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
 from sot_tui.agents.releases import program_help
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.agents.talk import poll_command
+from sot_tui.agents.talk.row_briefing import (
+    AgentLaunch,
+    LaunchBriefing,
+    drop_inherited_briefing,
+    plan_briefing,
+    write_briefing,
+)
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
@@ -36,14 +37,7 @@ from sot_tui.engine.terminals.environment.agent_environment import (
     get_helper_scripts_folder,
 )
 from sot_tui.engine.terminals.resume import resuming
-from sot_tui.hooks import install_targets, row_setup
-from sot_tui.hooks.row_briefing import (
-    AgentLaunch,
-    LaunchBriefing,
-    drop_inherited_briefing,
-    plan_briefing,
-    write_briefing,
-)
+from sot_tui.hooks import install_targets, row_setup, task_briefing
 from sot_tui.setup import scripts
 from sot_tui.work import earlier_changes, project_environment
 from sot_tui.work.shell.running import COMMANDS_VARIABLE
@@ -160,7 +154,10 @@ def plan_launch(
         home, row, definition._replace(start=(*added, *options)), agent_env, conversation, address
     )
     function = " ".join((shell.variables.definition, *added)) if script else ""
-    briefing = plan_briefing(home, AgentLaunch(definition, row_folder, agent_env, program, head[1:], function), address)
+    briefing = plan_briefing(
+        AgentLaunch(definition, row_folder, agent_env, program, head[1:], function),
+        partial(task_briefing.build_own_briefing, home, agent_env, definition.key, address),
+    )
     agent_env |= briefing.variables
     agent_argv = (*head, *tail)
     argv = (

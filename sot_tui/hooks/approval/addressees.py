@@ -10,7 +10,7 @@ from sot_tui.fleet.queries import recipients
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.message_commands import MessageCommand
+    from sot_tui.agents.talk.message_commands import MessageCommand
     from sot_tui.comm.home import CommHome
 
 

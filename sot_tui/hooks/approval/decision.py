@@ -7,10 +7,10 @@ here, and whatever cannot be read, is left to the agent's own permission rules.
 
 from __future__ import annotations
 
-from sot_tui.agents import trusted_program
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.message_commands import parse_message_command
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.agents.talk import trusted_program
+from sot_tui.agents.talk.message_commands import parse_message_command
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -20,7 +20,7 @@ from sot_tui.hooks.approval import task_limits
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from sot_tui.agents.message_commands import MessageCommand
+    from sot_tui.agents.talk.message_commands import MessageCommand
     from sot_tui.comm.home import CommHome
     from sot_tui.hooks.approval.request import CommandRequest
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.agents.adapters.interface import AgentRights
-    from sot_tui.agents.message_commands import MessageCommand
+    from sot_tui.agents.talk.message_commands import MessageCommand
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values import Fleet

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.message_commands import NOT_FOR_TASKS
+from sot_tui.agents.talk.message_commands import NOT_FOR_TASKS
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.queries import agent_names
@@ -11,7 +11,7 @@ from sot_tui.hooks.approval import addressees
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.message_commands import MessageCommand
+    from sot_tui.agents.talk.message_commands import MessageCommand
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.planned.siblings import TaskInList
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.agents import message_verbs, trusted_program
+from sot_tui.agents.talk import message_verbs, trusted_program
 from sot_tui.comm.home import get_current_comm_home
 
 
@@ -23,7 +23,7 @@ def prepare(args: list[str]) -> list[str]:
 
         prepare_subcommand_environment(get_current_comm_home(), os.environ, verb)
     if os.environ.get("SOT_TUI_SANDBOX"):  # our hook may have encoded the arguments
-        from sot_tui.agents.message_commands import decode_arguments
+        from sot_tui.agents.talk.message_commands import decode_arguments
 
         return decode_arguments(args)
     return args

@@ -5,10 +5,11 @@ Left to run, it would blame its address or a read-only file, and name a remedy t
 
 from __future__ import annotations
 
-from sot_tui.agents import catalog, message_verbs, trusted_program
+from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.message_commands import NOT_FOR_TASKS, parse_message_arguments
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
+from sot_tui.agents.talk import message_verbs, trusted_program
+from sot_tui.agents.talk.message_commands import NOT_FOR_TASKS, parse_message_arguments
 from sot_tui.base import program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING

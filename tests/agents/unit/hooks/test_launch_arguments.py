@@ -2,7 +2,8 @@
 
 import pytest
 
-from sot_tui.agents import claude, copilot, gemini, pi, poll_command
+from sot_tui.agents import claude, copilot, gemini, pi
+from sot_tui.agents.talk import poll_command
 from sot_tui.hooks import row_setup
 from tests.support.state_scene import scene
 

@@ -7,8 +7,8 @@ from unittest import mock
 
 import pytest
 
-from sot_tui.agents import trusted_program
-from sot_tui.agents.trusted_program import WritableFolders
+from sot_tui.agents.talk import trusted_program
+from sot_tui.agents.talk.trusted_program import WritableFolders
 from sot_tui.base.program import executable_path
 from sot_tui.hooks import poll_permission
 from sot_tui.hooks.hook_input import HookInput

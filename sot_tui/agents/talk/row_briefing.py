@@ -13,7 +13,6 @@ from contextlib import suppress
 from sot_tui.agents import arguments, catalog
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.hooks import task_briefing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -74,14 +73,14 @@ class AgentLaunch(NamedTuple):
         return any(name in text for name in names.split())
 
 
-def plan_briefing(home: CommHome, launch: AgentLaunch, address: str) -> LaunchBriefing:
-    """Work out how to brief an agent. Writes no files."""
+def plan_briefing(launch: AgentLaunch, brief: Callable[[], str]) -> LaunchBriefing:
+    """Work out how to give an agent the text that `brief` returns. Writes no files."""
     definition = launch.definition
     # The name of the user's own file says nothing about the program that it starts.
     plan = _PLANS.get(definition.key if definition.key in catalog.BUILT_IN else os.path.basename(definition.program))
     if plan is None:
         return LaunchBriefing()
-    text = task_briefing.build_own_briefing(home, launch.environ, definition.key, address)
+    text = brief()
     briefing = plan(launch, text) if text else None
     if briefing is None:
         return LaunchBriefing()

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from sot_tui.agents import trusted_program
+from sot_tui.agents.talk import trusted_program
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.trusted_program import WritableFolders
+    from sot_tui.agents.talk.trusted_program import WritableFolders
 
 SCRIPT = "comm-poll.sh"
 BY_NAME = (f"{program.NAME} poll", SCRIPT)

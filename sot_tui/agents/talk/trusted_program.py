@@ -26,7 +26,7 @@ _LOADER_VARIABLES = (
     *("BASH_ENV", "ZDOTDIR", "PYTHONUSERBASE"),
 )
 """They load code into the shell, or into Python even behind the launcher."""
-_PACKAGE_FOLDER = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+_PACKAGE_FOLDER = os.path.dirname(os.path.dirname(os.path.abspath(program.__file__)))
 
 
 class WritableFolders(NamedTuple):

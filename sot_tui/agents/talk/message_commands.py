@@ -7,8 +7,8 @@ import re
 import shlex
 from contextlib import suppress
 
-from sot_tui.agents.message_verbs import ALONE_IN_CALL, TASK_VERBS
 from sot_tui.agents.shell_words import split_here_document, split_literal_words
+from sot_tui.agents.talk.message_verbs import ALONE_IN_CALL, TASK_VERBS
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.options import looks_like_option
