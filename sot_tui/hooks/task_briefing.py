@@ -1,7 +1,8 @@
 """Tells the agent of a planned task what it needs to work alone: its check, how to report, and how to write to others.
 
 Claude Code gets the briefing from its start hook, and Codex as developer instructions. Both keep it through a resume
-or a compaction. `agents/talk/row_briefing.py` has the other vendors' ways. An agent with no open way gets it in its first prompt.
+or a compaction. `agents/talk/row_briefing.py` has the other vendors' ways. An agent with no open way gets it in its
+first prompt.
 """
 
 from __future__ import annotations

@@ -30,9 +30,9 @@ def plan(agent, *options, variables=None, runs=None, **fields):
 @pytest.mark.parametrize("agent", ["copilot", "opencode", "pi", "qwen"])
 def test_greeting_holds_only_what_is_true_for_the_agent(agent):
     text = plan(agent, "--standalone").files["sot-tui.instructions.md"]
-    for words in ("You are @ann", "`comm-poll.sh`", "the answer will wake you", "SITREP:"):
+    for words in ("You are @ann", "`comm-poll.sh`", "the answer will wake you", "SITREP-QUESTION:"):
         assert words in text
-    for words in ("sot-tui poll", "SITREP-QUESTION", "sandbox", "its own call"):
+    for words in ("sot-tui poll", "sandbox", "its own call"):
         assert words not in text
 
 

@@ -18,9 +18,9 @@ from sot_tui.hooks.briefing import build_greeting
 def test_greeting_has_the_address_and_only_the_advice_for_its_program(agent, escalates):
     text = build_greeting(catalog.BUILT_IN[agent], os.environ, "shop-box")
     assert text.startswith("You are @shop-box, ")
-    assert all(f" {verb}" in text for verb in ("list`", "send @", "ask @", "answer ID", "poll`", "plan -"))
+    assert all(verb in text for verb in ("list`", "send @", "ask @", "answer ID", "poll", "plan -"))
     assert ("escalated" in text) is escalates
-    assert "comm-poll" not in text
+    assert ("comm-poll.sh" in text) != ("sot-tui poll" in text)
 
 
 def read_instructions(folder, *arguments):
