@@ -30,14 +30,18 @@ _ASK = "If you need something back, such as a review: `{program} ask @ADDRESS 'r
 _WAIT = "Then end your turn, and the answer will wake you."
 _ANSWER = "If a message begins with `[question ID`, reply with `{program} answer ID --text 'your answer'`."
 _PLAN = (
-    "If your user wants work handed out to new agents, propose a Markdown list with one item for each task: "
-    "`{program} plan - <<'END'`, then the list, then `END`. `--agent codex` or `--agent claude` chooses who does them."
+    "If your user wants work handed out to new agents, propose a Markdown list with one item for each task. "
+    "Here a here-document is allowed: `{program} plan - <<'END'`, then the list, then `END`. Add `--agent codex` or "
+    "`--agent claude` before `<<` only if your user has said who should do them."
 )
 _REPORT = (
     "A turn that finishes work, or cannot go on, ends with one of these lines: `SITREP: what you did`, "
     "`SITREP-WAITING: for whom`, or `SITREP-QUESTION: what your user must decide`. That is how you ask your user; "
-    "`{program} ask @operator` is only for a question while you go on working."
+    "`{program} ask @operator` is only for a question while you go on working. A turn that only answers another "
+    "agent needs no such line."
 )
+_SAME_SCRIPT = f"A notice may call it `{poll_command.SCRIPT}`, which is the same."
+"""The protocol fixes the words of the typed notice."""
 _READ_TYPED_MAIL = f"When you are told that you have mail, read it with `{poll_command.SCRIPT}`."
 """The typed notice names this command, and opencode is allowed no other."""
 
@@ -48,6 +52,8 @@ def build_greeting(definition: AgentDefinition, environ: Mapping[str, str], addr
     is_woken = is_protocol_agent or abilities.is_woken_by_typing(definition)
     ask = f"{_ASK} {_WAIT}" if is_woken else _ASK
     read_mail = READ_MAIL if is_protocol_agent else _READ_TYPED_MAIL
+    if is_protocol_agent and not definition.server:
+        read_mail = f"{read_mail} {_SAME_SCRIPT}"
     templates = [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _PLAN, _REPORT, RIGHTS]
     program = name_program(definition, environ)
     points = [template.format(program=program) for template in templates]

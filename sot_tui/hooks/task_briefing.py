@@ -33,7 +33,8 @@ _REPORT = (
     "If you wait for another task's reply: `SITREP-WAITING: for what`."
 )
 _SIBLINGS = (
-    "Other agents do the rest of the list, and `{program} list` shows their tasks and changed files. "
+    "Your task is one of a list, and other agents do the rest of the list. "
+    "`{program} list` shows their tasks and changed files. "
     "Write to one only if you change something that it uses, such as a name or a format: "
     "`{program} send @NAME 'text'`. Send no thanks. @operator is your user."
 )

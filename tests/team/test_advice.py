@@ -20,7 +20,7 @@ def test_greeting_has_the_address_and_only_the_advice_for_its_program(agent, esc
     assert text.startswith("You are @shop-box, ")
     assert all(verb in text for verb in ("list`", "send @", "ask @", "answer ID", "poll", "plan -"))
     assert ("escalated" in text) is escalates
-    assert ("comm-poll.sh" in text) != ("sot-tui poll" in text)
+    assert text.count("read it with") == 1
 
 
 def read_instructions(folder, *arguments):

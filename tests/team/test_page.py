@@ -38,6 +38,7 @@ async def test_page_has_what_the_task_sent_and_got_in_order():
         message(7, "me", "tax", QuestionReply(ANSWER, "No", 2).format_body(TO_USER)),
         message(8, "tax", "me", TO_USER.body),
         message(9, "tax", "gone", "Hello"),
+        message(4, "me", "tax", "[sot-tui] Your user has declined"),
         message(900, "b", "tax", "For an earlier task at this address"),
     )
 
@@ -52,6 +53,7 @@ async def test_page_has_what_the_task_sent_and_got_in_order():
         "Answer from you: No",
         "Asked by Claude Code “Refunds” (open): Which name?",
         "From Claude Code “Refunds” (unread): I renamed total",
+        "From sot-tui: [sot-tui] Your user has declined",
         "Its exchange with @docs was ended: neither changed a file.",
     ]
 
@@ -67,3 +69,11 @@ def test_remark_before_a_poll_does_not_replace_the_answer():
     turns = [("prompt", "Remind"), ("answer", "Done."), ("answer", "On it."), ("call", "poll"), ("mail", "Renamed")]
     (exchange,) = pair_prompts_with_answers(TranscriptEntry(*turn) for turn in (*turns, ("answer", "Adapted.")))
     assert (exchange.answer, exchange.after_mail) == ("Done.", "Adapted.")
+
+
+def test_answer_of_an_agent_that_waited_for_a_review_is_what_it_says_afterwards():
+    waiting = "I have asked.\n\nSITREP-WAITING: for Codex"
+    turns = [("prompt", "Fix it"), ("answer", waiting), ("call", "poll"), ("mail", "Fine"), ("answer", "Fixed.")]
+    turns += [("call", "poll"), ("mail", "Why so?"), ("answer", "I have explained it.")]
+    (exchange,) = pair_prompts_with_answers(TranscriptEntry(*turn) for turn in turns)
+    assert (exchange.answer, exchange.after_mail) == ("Fixed.", "I have explained it.")

@@ -7,11 +7,14 @@ import unicodedata
 from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.base.program import NAME
+from sot_tui.base.task_text import OWN_MESSAGE_TAG
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.fleet.labels import SEPARATOR, is_before_agent, shorten_kind
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
+    from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import MachineState
 
@@ -93,6 +96,11 @@ class AddressBook:
             return Party(f"“{title}”", mention, details, program=program)
         return Party(title, mention if self._title_counts[_fold(title)] > 1 else "", details, program=program)
 
+    def look_up_sender(self, message: InboxMessage) -> Party:
+        if self.is_user(message.sender) and message.text.startswith(OWN_MESSAGE_TAG):
+            return Party(NAME)
+        return self.look_up(message.sender, message.sent_at)
+
     def name_thread(self, thread: ThreadId, cells: int, at: float = 0.0) -> str:
         """Return a title such as "You, Signer" in at most `cells`."""
         parties = sorted((self.look_up(address, at) for address in thread.parties), key=lambda party: not party.is_user)
@@ -102,7 +110,9 @@ class AddressBook:
             return join_names(Party("No sender"), ", ", parties[0], cells)
         if len(parties) == 1:
             return parties[0].fit(cells)
-        return join_names(parties[0], ", ", parties[1], cells)
+        # With a comma, two names of two parts each would read as a list of three.
+        separator = " & " if all(party.program for party in parties) else ", "
+        return join_names(parties[0], separator, parties[1], cells)
 
 
 def join_names(first: Party, separator: str, second: Party, cells: int) -> str:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.transcripts.reading.entries import ANSWER, MAIL, PROMPT
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.task_text import BRANCH_UPKEEP_PROMPT
+from sot_tui.comm.report_line import find_report
 from sot_tui.engine.client import ReadConversationPage
 
 if TYPE_CHECKING:
@@ -70,7 +71,9 @@ def pair_prompts_with_answers(entries: Iterable[TranscriptEntry]) -> list[Exchan
         elif entry.kind == MAIL and is_answering_user and exchanges[-1].answer:
             # What the agent says after a peer's message answers that message, not the user's prompt.
             exchanges[-1] = exchanges[-1]._replace(answer=answer_before_wake or exchanges[-1].answer)
-            is_answering_user = False
+            # But an agent that was waiting for the message has yet to give its answer.
+            report = find_report(exchanges[-1].answer)
+            is_answering_user = bool(report and report.waits)
             has_read_mail = True
         elif entry.kind == ANSWER and is_answering_user:
             # The notice that wakes an agent for mail leaves no entry. So in ANSWER, ANSWER, MAIL, the first answer

@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import parse_timestamp
+from sot_tui.base.program import NAME
+from sot_tui.base.task_text import OWN_MESSAGE_TAG
 from sot_tui.engine.client import MessageKind, SearchMail
 from sot_tui.fleet import labels
 from sot_tui.fleet.overview import quote_title
@@ -64,6 +66,8 @@ def _describe_message(fleet: Fleet, agent: AgentView, message: InboxMessage) -> 
 
     kind, question_id, text = questions.split_message(message.text)
     other = _name_agent(fleet, message.sender if is_received else message.inbox, message.sent_at)
+    if message.sender == fleet.operator and text.startswith(OWN_MESSAGE_TAG):
+        other = NAME
     if kind == questions.QUESTION:
         opening = f"Asked by {other}" if is_received else f"Asked {other}"
     elif kind == questions.ANSWER:

@@ -132,6 +132,8 @@ def _name_partner(book: AddressBook, exchange: ListedThread, address: str, cells
         return "To all"
     if exchange.thread.kind is ThreadKind.DAMAGED:
         return "No sender"
-    direction, other = ("To", message.inbox) if message.sender == address else ("From", message.sender)
-    partner = book.look_up(other, message.sent_at)
+    if message.sender == address:
+        direction, partner = "To", book.look_up(message.inbox, message.sent_at)
+    else:
+        direction, partner = "From", book.look_up_sender(message)
     return f"{direction} {'you' if partner.is_user else partner.fit(cells)}"

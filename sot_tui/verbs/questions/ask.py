@@ -85,12 +85,12 @@ def _explain_how_answer_comes(
 ) -> str:
     """Return a note for a caller that is known to be an agent, or else ""."""
     if any(os.environ.get(agent.session_variable) for agent in catalog.PROTOCOL_AGENTS):
-        return f"note: asked @{question.to}. {_WILL_WAKE}"
+        return f"note: asked @{question.to} (question {question.id}). {_WILL_WAKE}"
     agent = get_roster(read_fleet(home, os.environ, snapshot, is_brief=True)).at_address(question.asker)
     if not agent.kind:
         return ""
     if notice_policy.does_new_mail_start_turn(agent):
-        return f"note: asked @{question.to}. {_WILL_WAKE}"
+        return f"note: asked @{question.to} (question {question.id}). {_WILL_WAKE}"
     return f"note: the answer will not wake you. To get it, run: sot-tui wait @{question.to} --reply {question.id}"
 
 

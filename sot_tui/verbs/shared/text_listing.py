@@ -44,7 +44,10 @@ if TYPE_CHECKING:
 
 _TERMINAL_HEADING = "Agents by address, machine and project (live: seen recently; stale: not):"
 _ADDRESS_ADVICE = "Ask the agent to run that. For Claude Code, run sot-tui setup and restart it."
-_LEGEND = "An entry gives address, machine, project and [topics], then [state], then title and (program) if known."
+_LEGEND = (
+    "An entry gives address, machine, project, `live` if it takes mail, and [topics]; then [state]; then title and "
+    "(program) if known. A task to review waits for your user, not for you."
+)
 _USER_FOR_MODEL = "    [user] the person you work for"
 """A model would take the released `[you]` for itself."""
 _UNKNOWN_STATE = f"    [{State.SILENT.value}] its state is unknown from here"
@@ -114,6 +117,8 @@ class TextListing:
         if label.title or label.place or label.agent:
             location = f"  ({label.kind_and_location})" if label.kind_and_location else ""
             lines.append(sanitize_line(f"    {label.name_and_title}{location}"))
+        if self._is_for_model and agent.is_local and agent.work_folder and not agent.is_user:
+            lines.append(sanitize_line(f"    folder: {agent.work_folder}"))
         lines += _format_phase(self._fleet, agent, self._now)
         if self._is_terminal and agent.is_registered and (stall := find_stalled_mail(self._fleet, agent, self._now)):
             lines.append(f"    a message waits: {stall.reason}")

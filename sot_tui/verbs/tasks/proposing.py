@@ -74,7 +74,8 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
     print_result(
         f"Proposed to your user{', in place of your earlier list' if has_replaced else ''}. Nothing has started. "
         "They find it on your line in sot-tui. "
-        "End your turn: you get one message, when they decline or when the tasks have come to rest."
+        "You get one message, when they decline or when all the tasks have stopped. "
+        "End your turn with the line `SITREP-WAITING: for the proposed tasks`."
     )
     if caller.is_outside_project:
         print_stderr(sanitize_line(f"note: the tasks are for your project, {proposal.root}, and not for this folder"))
