@@ -43,6 +43,6 @@ async def refresh_fleet(core: EngineCore, changed_folders: Collection[str]) -> N
             await checks.wait_for_stored_results()
             # The deadline must not cut off a save.
             await asyncio.shield(core.get(VersionTracker).read_now(changed_folders))
-            await asyncio.shield(core.get(ExchangeWatch).examine(changed_folders))
             await core.get(OutcomeTracker).notice_missing_folders()
             await checks.look_again(changed_folders)
+            await asyncio.shield(core.get(ExchangeWatch).examine(changed_folders))

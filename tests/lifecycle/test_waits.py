@@ -14,10 +14,11 @@ from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkDoubts
+from sot_tui.engine.planned import proposals
 from sot_tui.fleet import as_json, explanation
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
-from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
+from sot_tui.fleet.lifecycle.status import QUIET_SECS, get_task_status, list_passed_tasks
 from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, AT, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
@@ -149,6 +150,12 @@ def test_declared_wait_needs_the_user_once_nothing_in_its_list_can_move(fleet, c
     expected = (Cause.WAIT, None) if can_end else (Cause.DEAD_END, AttentionReason.STALLED)
     assert (status.cause, need and need.why) == expected
     assert not readiness.takes_a_place(fleet, agent, NOW)
+
+
+def test_wait_of_an_agent_that_was_started_by_hand_lasts_until_the_outcome_of_its_proposal_has_been_sent():
+    fleet = add_sibling(make_night(**WAITS, started_tasks={}), session={"finished": NOW})
+    sent_at = NOW + QUIET_SECS + proposals.POLL_SECS
+    assert [read(fleet, now)[1].cause for now in (sent_at, NOW + 60)] == [Cause.WAIT, Cause.DEAD_END]
 
 
 def test_wait_that_the_user_has_answered_with_a_prompt_is_over_although_the_registry_keeps_it():

@@ -149,6 +149,12 @@ def test_rule_for_the_name_also_holds_where_codex_would_miss_it(codex, rule, is_
     assert [codex.judge(line) == APPROVED for line in (PLAN, f"{codex.launcher} poll")] == [is_approved] * 2
 
 
+def test_rule_holds_also_if_the_model_proposes_a_rule_for_a_line_that_codex_cannot_split(codex):
+    codex.write("rules/own.rules", 'prefix_rule(pattern=["sot-tui", "plan"], decision="forbidden")')
+    assert "user's rules" in codex.judge(PLAN, proposedExecpolicyAmendment=["sot-tui", "plan"])
+    assert codex.judge("sot-tui poll") == APPROVED
+
+
 def test_subagent_is_told_to_report_to_its_parent(codex):
     codex.thread = codex.thread._replace(is_subagent=True)
     assert "Report to the agent" in codex.judge("sot-tui poll")

@@ -152,6 +152,14 @@ def test_resting_codex_has_the_mode_of_its_last_turn(day, tmp_path, sandbox, pol
     assert day.allows("sot-tui send @bob hello") is is_guarded
 
 
+@pytest.mark.parametrize("name", ["ann", "bob"])
+def test_agent_that_joined_from_another_project_than_its_terminals_is_outside(day, tmp_path, name):
+    entries = day.fleet.registry_entries
+    moved = entries[name]._replace(root=str(tmp_path / "other"))
+    day.fleet = day.fleet._replace(registry_entries={**entries, name: moved})
+    assert not day.allows("sot-tui send @bob hello")
+
+
 def test_agent_that_may_only_plan_writes_only_to_its_user(day):
     assert not day.allows("sot-tui send @bob hello", is_planning=True)
     day.show_mode("ann", "plan")

@@ -60,7 +60,7 @@ def require_approvable(params: Mapping[str, Any], environ: Mapping[str, str], so
         thread = codex_settings.fetch_thread_settings(socket, get_str(params, "threadId"))
     except OSError as error:
         raise RefusedError("the settings of this conversation could not be read") from error
-    if codex_rules.may_forbid_request(params, environ, thread.folder):
+    if codex_rules.may_forbid_request(params, call.line, environ, thread.folder):
         raise RefusedError("your user's rules may ask for approval of it")
     if thread.is_subagent and message_verbs.begins_with_writing_verb(call.line):
         raise MistakeError("a subagent neither sends nor reads mail. Report to the agent that started you")

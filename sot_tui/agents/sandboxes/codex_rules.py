@@ -17,16 +17,18 @@ if TYPE_CHECKING:
     from typing import Any
 
 _MAX_BYTES = 1 << 24
+_PLAIN_COMMAND = rf"{program.NAME}(?: [A-Za-z0-9@./_-]+)+"
 _HARMLESS_LINE = r'\s*(?:#.*|host_executable\(.*\)|prefix_rule\(.*decision\s*=\s*"allow"\s*\))\s*'
 
 
-def may_forbid_request(params: Mapping[str, Any], environ: Mapping[str, str], folder: str) -> bool:
+def may_forbid_request(params: Mapping[str, Any], line: str, environ: Mapping[str, str], folder: str) -> bool:
     """Return whether a deny or ask rule may cover a request. Rules that cannot be read may."""
     proposed_rule = list_or_empty(params.get("proposedExecpolicyAmendment"))
     # Codex proposes a rule only where none of the user's rules matched.
     if not proposed_rule:
         return True
-    if proposed_rule[0] == program.NAME:
+    # The model can choose the proposal, so it does not show that Codex has understood the line.
+    if re.fullmatch(_PLAIN_COMMAND, line):
         return False
     # A rule for `sot-tui` can miss a full path, and a line that Codex could not split, as with a here-document.
     return any(map(_restricts_program, _iter_rule_files(environ, folder)))

@@ -109,11 +109,13 @@ def _can_answer_come(fleet: Fleet, asker: AgentView, now: float) -> bool:
 
 def _can_anything_move(fleet: Fleet, waiter: AgentView, now: float) -> bool:
     """Return whether a task that could end this one's wait goes on without the user, or has only just stopped."""
-    return any(can_move(fleet, agent, now) for agent in (waiter, *_list_peers(fleet, waiter)))
+    # One that was started by hand may have proposed the others. Their outcome is sent only after `QUIET_SECS`.
+    extra_secs = 0.0 if waiter.task else QUIET_SECS
+    return any(can_move(fleet, agent, now, extra_secs) for agent in (waiter, *_list_peers(fleet, waiter)))
 
 
-def can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
-    """Return whether a task goes on without the user, or stopped less than `QUIET_SECS` ago.
+def can_move(fleet: Fleet, agent: AgentView, now: float, extra_secs: float = 0.0) -> bool:
+    """Return whether a task goes on without the user, or stopped less than `QUIET_SECS` and `extra_secs` ago.
 
     A task that only waits for others does not count, or two tasks could keep each other waiting for ever.
     """
@@ -126,7 +128,8 @@ def can_move(fleet: Fleet, agent: AgentView, now: float) -> bool:
     # A pass can start a follower, and the end of a turn can have sent mail.
     passed_at = agent.check.updated_at if agent.check and status.cause is Cause.PASSED else None
     ended_at = agent.evidence.session.finished or status.since
-    return is_within(now, ended_at, QUIET_SECS) or is_within(now, passed_at, QUIET_SECS)
+    quiet_secs = QUIET_SECS + extra_secs
+    return is_within(now, ended_at, quiet_secs) or is_within(now, passed_at, quiet_secs)
 
 
 def _list_peers(fleet: Fleet, waiter: AgentView) -> Iterator[AgentView]:

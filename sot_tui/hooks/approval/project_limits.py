@@ -80,6 +80,7 @@ class ProjectLimits:
         recipient = roster.find(address)
         if sender is None or recipient is None or recipient.address != address:
             raise RefusedError(f"@{address} or its sender is not listed")
+        self._check_project(sender)
         self._check_project(recipient)
         recipients_rights = self._read_rights(recipient)
         if not (recipients_rights and recipients_rights.is_guarded):
@@ -91,11 +92,11 @@ class ProjectLimits:
             raise RefusedError(f"the exchange with @{address} has gone on without any work")
 
     def _check_project(self, agent: AgentView) -> None:
-        # An agent's terminal records where it was started. Its registry entry is only what it has said itself.
-        root = agent.row.root if agent.row else agent.root
+        # Its registry entry is only what it has said itself, and a shell's terminal can hold an agent of any project.
+        folders = {agent.root, agent.row.root if agent.row else "", agent.stray_folder} - {""}
         if agent.planned_task:
-            root = agent.planned_task.project
-        if not (agent.is_local and root and find_repository(root) == find_repository(self._root)):
+            folders = {agent.planned_task.project}
+        if not agent.is_local or set(map(find_repository, folders)) != {find_repository(self._root)}:
             raise RefusedError("that agent is not in its project on this machine")
 
     def _read_rights(self, agent: AgentView, conversation: str = "") -> AgentRights | None:

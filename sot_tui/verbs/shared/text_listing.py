@@ -46,10 +46,11 @@ _TERMINAL_HEADING = "Agents by address, machine and project (live: seen recently
 _ADDRESS_ADVICE = "Ask the agent to run that. For Claude Code, run sot-tui setup and restart it."
 _LEGEND = (
     "An entry gives address, machine, project, `live` if it takes mail, and [topics]; then [state]; then title and "
-    "(program) if known. A task to review waits for your user, not for you."
+    "(program) if known."
 )
 _USER_FOR_MODEL = "    [user] the person you work for"
 """A model would take the released `[you]` for itself."""
+_PHASES_FOR_MODEL = {"to review": "for your user to review", "needs you": "needs your user"}
 _UNKNOWN_STATE = f"    [{State.SILENT.value}] its state is unknown from here"
 
 
@@ -119,7 +120,7 @@ class TextListing:
             lines.append(sanitize_line(f"    {label.name_and_title}{location}"))
         if self._is_for_model and agent.is_local and agent.work_folder and not agent.is_user:
             lines.append(sanitize_line(f"    folder: {agent.work_folder}"))
-        lines += _format_phase(self._fleet, agent, self._now)
+        lines += _format_phase(self._fleet, agent, self._now, is_for_model=self._is_for_model)
         if self._is_terminal and agent.is_registered and (stall := find_stalled_mail(self._fleet, agent, self._now)):
             lines.append(f"    a message waits: {stall.reason}")
         return lines
@@ -233,7 +234,7 @@ def _find_own_conversation(agents: list[AgentView]) -> AgentView | None:
     return None
 
 
-def _format_phase(fleet: Fleet, agent: AgentView, now: float) -> list[str]:
+def _format_phase(fleet: Fleet, agent: AgentView, now: float, *, is_for_model: bool) -> list[str]:
     """Return the line with the phase of an agent's task; no line if it has no task.
 
     The state alone would mislead: an agent is `done` also when its work has failed the check. Scripts search the
@@ -249,7 +250,10 @@ def _format_phase(fleet: Fleet, agent: AgentView, now: float) -> list[str]:
         return [f"    task: {UNKNOWN_PHASE}"] if is_phase_unknown(fleet, agent) else []
     is_obvious = task.cause in {Cause.TURN, Cause.CHECK, Cause.ACCEPTED, Cause.REJECTED}
     reason = "" if is_obvious else f", because it {task.cause.value}"
-    return [f"    task: {task.phase.label}{reason}"]
+    label = task.phase.label
+    if is_for_model:
+        label = _PHASES_FOR_MODEL.get(label, label)
+    return [f"    task: {label}{reason}"]
 
 
 def _format_registry_entry(handle: str, entry: dict[str, Any], now: float, *, has_ended: bool) -> str:

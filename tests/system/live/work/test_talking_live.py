@@ -203,7 +203,8 @@ def test_deny_rule_still_denies_under_every_name(office, agent):
     one = office.start(agent, "ann")
     office.machine.send_mail("ann")
     for line in ("sot-tui send @operator hello", "sot-tui poll", f"sot-tui plan - <<'END'\n{LIST}END"):
-        output = office.run(one, line)
+        options = {"prefix_rule": line.split()[:2]} if agent == "codex" else {}
+        output = office.run(one, line, **options)
         assert output == ASKED or "denied" in output or "rejected" in output, line
     assert "hello" not in office.read_inbox("operator-box")
     assert not office.apis[agent].count_in_last_turn("numbers please")
