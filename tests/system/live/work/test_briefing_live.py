@@ -52,7 +52,7 @@ def test_messages_about_code_leave_the_sandbox_and_a_refusal_names_its_cause(mac
     wait_for_phase(night, "to_review")
     (inbox,) = machine.folder.glob("comm/inbox/operator*.jsonl")
     assert [json.loads(line)["msg"] for line in inbox.read_text().splitlines()] == list(MESSAGES.values())
-    assert api.count_in_last_turn("may not use the option --file") == 1
+    assert api.count_in_last_turn("may not have the option --file") == 1
     assert api.count_in_last_turn("it has shell syntax") == 1
 
 

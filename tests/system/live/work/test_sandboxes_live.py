@@ -157,6 +157,6 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
         assert "is installed" in status_result
         assert f"said by {agent}" not in registry
     else:
-        assert "may not use the option --file" in file_result
+        assert "may not have the option --file" in file_result
         assert "read-only" not in status_result.lower()
         assert f"said by {agent}" in registry
