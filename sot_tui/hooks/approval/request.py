@@ -1,5 +1,7 @@
 """A shell command that an agent wants to run. It stands apart because every approval needs it, even that of a poll."""
 
+from __future__ import annotations
+
 from sot_tui.base.light_typing import NamedTuple
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+import sot_tui
 from sot_tui.base import light_typing
 from tests.system.test_imports import LIGHT
 
@@ -126,3 +127,11 @@ def _modules(room: str) -> list[Path]:
     import sot_tui
 
     return sorted((Path(sot_tui.__file__).parent / room).glob("[a-z_]*.py"))
+
+
+def test_every_module_with_a_record_postpones_its_annotations():
+    """Otherwise Python 3.14 and later keep them out of the class's namespace, and the record has no fields."""
+    sources = {path: path.read_text() for path in Path(sot_tui.__file__).parent.rglob("*.py")}
+    with_records = [path for path, source in sources.items() if "(NamedTuple):" in source]
+    assert with_records
+    assert [path for path in with_records if "from __future__ import annotations" not in sources[path]] == []
