@@ -17,9 +17,9 @@ import hashlib
 import os
 import re
 import stat
-from typing import NamedTuple
 
 from sot_tui.base.errors import UnreadableError, describe_error
+from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches.base_branch import read_worktree_origin
 from sot_tui.work.timed_process import GitReader

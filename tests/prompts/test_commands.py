@@ -89,10 +89,11 @@ def test_text_from_the_engine_cannot_overwrite_a_line(run, engine, monkeypatch):
     engine.outcome |= {"good": True}
     monkeypatch.setattr(task_file, "read_task_file", lambda *_: planned)
     monkeypatch.setattr(questions, "read_questions", lambda *_: {"n1": Mock()})
-    monkeypatch.setattr(
-        replying, "send_reply_to_mail_question", lambda *_: SimpleNamespace(message=engine.outcome["sentence"])
-    )
-    assert run("despawn", "shop/tax")[1] == run("answer", "n1", "1")[1] == out.splitlines(keepends=True)[0]
+    sent = replying.SentAnswer("1", "@peer", engine.outcome["sentence"])
+    monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: sent)
+    harmless = out.splitlines()[0]
+    assert run("despawn", "shop/tax")[1] == f"{harmless}\n"
+    assert run("answer", "n1", "1")[1] == f"sent 1 to @peer (who asked: {harmless})\n"
 
 
 def test_task_from_the_agents_own_session_is_sent_by_the_user(run, engine, capfd):
