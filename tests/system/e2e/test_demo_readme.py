@@ -63,7 +63,7 @@ class Reader:
         self.terminal.press("m")
         self.see("conversations", "You are right", "Coupons now expire")
         self.terminal.click("You, Claude Code · Next release")
-        self.see("to Next release", "Only next has the new map")
+        self.see("to Claude Code · Next release", "Only next has the new map")
         # A question that has only just appeared takes no key.
         self.terminal.until(lambda: self.terminal.has_text("You answer") or self.terminal.press("2"), "it is answered")
         self.see("Got it: next")
