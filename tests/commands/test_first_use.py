@@ -108,6 +108,7 @@ def test_list_has_the_dashboards_lines_for_a_person_and_addresses_for_an_agent(n
         assert "\x1b" not in listed
     assert "@atlas" not in person.run("sot-tui list --local")
     assert "shop/tax" not in person.run("sot-tui --on atlas list")
-    assert "task: for your user to review" in person.run("sot-tui list", CLAUDECODE="1")
+    for_model = person.run("sot-tui list", CLAUDECODE="1", columns=200)
+    assert "task: to review, because it passed its check (it waits for your user, not for you)" in for_model
     atlas.disconnect()
     assert "the agents on atlas are not shown" in person.run("sot-tui list")

@@ -50,7 +50,8 @@ _LEGEND = (
 )
 _USER_FOR_MODEL = "    [user] the person you work for"
 """A model would take the released `[you]` for itself."""
-_PHASES_FOR_MODEL = {"to review": "for your user to review", "needs you": "needs your user"}
+_USERS_MOVE = " (it waits for your user, not for you)"
+"""Follows the phase for a model. The phase itself keeps its words, since scripts search for them."""
 _UNKNOWN_STATE = f"    [{State.SILENT.value}] its state is unknown from here"
 
 
@@ -242,7 +243,7 @@ def _format_phase(fleet: Fleet, agent: AgentView, now: float, *, is_for_model: b
     """
     if not fleet.has_task_records:
         return []
-    from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause  # noqa: PLC0415  (slow to import)
+    from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase  # noqa: PLC0415  (slow to import)
     from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown  # noqa: PLC0415  (as above)
 
     task = get_task_status(fleet, agent, now)
@@ -250,10 +251,8 @@ def _format_phase(fleet: Fleet, agent: AgentView, now: float, *, is_for_model: b
         return [f"    task: {UNKNOWN_PHASE}"] if is_phase_unknown(fleet, agent) else []
     is_obvious = task.cause in {Cause.TURN, Cause.CHECK, Cause.ACCEPTED, Cause.REJECTED}
     reason = "" if is_obvious else f", because it {task.cause.value}"
-    label = task.phase.label
-    if is_for_model:
-        label = _PHASES_FOR_MODEL.get(label, label)
-    return [f"    task: {label}{reason}"]
+    remark = _USERS_MOVE if is_for_model and task.phase in {Phase.TO_REVIEW, Phase.NEEDS_YOU} else ""
+    return [f"    task: {task.phase.label}{reason}{remark}"]
 
 
 def _format_registry_entry(handle: str, entry: dict[str, Any], now: float, *, has_ended: bool) -> str:
