@@ -9,7 +9,7 @@ BELOW_FROM = 60
 BESIDE_FROM = 120
 """Minimum window widths for placing the terminal below the list, and beside it."""
 PANEL_ROWS = 6
-_MIN_LIST_WIDTH = 58
+_MIN_LIST_WIDTH = 38
 _MAX_LIST_WIDTH = 78
 _MIN_RAIL_WIDTH = 18
 _MAX_RAIL_WIDTH = 32
@@ -91,8 +91,7 @@ def choose_window_split(
     so that the list can show the agents that need the user.
     """
     if width >= BESIDE_FROM:
-        spare_width = width - _TERMINAL_WIDTH - _DIVIDER_WIDTH
-        list_width = max(_MIN_LIST_WIDTH, min(_MAX_LIST_WIDTH, spare_width))
+        list_width = min(_MAX_LIST_WIDTH, _MIN_LIST_WIDTH + (width - BESIDE_FROM) // 2)
         return ListAndPaneLayout("beside", list_width, panel=height >= _PANEL_FROM and width >= _PANEL_FROM_WIDTH)
     if width < BELOW_FROM:
         return ListAndPaneLayout("alone", has_reading_room=False)
