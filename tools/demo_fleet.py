@@ -84,8 +84,8 @@ def _trust_projects(user_home: Path) -> None:
 
 def _choose_terminal_size() -> tuple[int, int]:
     columns, lines = os.get_terminal_size() if os.isatty(1) else (120, 40)
-    split = layout.choose_window_split(columns, lines, len(demo_day.ROLES), 0)
-    return split.get_focused_terminal_size(columns, lines - 3)
+    split = layout.choose_window_split(columns, lines)
+    return split.get_terminal_size(columns, lines)
 
 
 def _create_night_project(source: Path) -> Path:

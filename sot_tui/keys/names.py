@@ -14,6 +14,7 @@ _ALIASES = {
     "↑": "up", "↓": "down", "←": "left", "→": "right", " ": "space", "equalssign": "=", "asterisk": "*",
     "questionmark": "?", "at": "@", "slash": "/", "plus": "+", "minus": "-", "fullstop": ".", "comma": ",",
     "leftsquarebracket": "[", "rightsquarebracket": "]", "exclamationmark": "!", "backslash": "\\", "percentsign": "%",
+    "lessthansign": "<", "greaterthansign": ">",
 }  # fmt: skip
 _EDITING_KEYS = frozenset({"space", "backspace", "delete", "left", "right", "home", "end"})
 _NAMED_KEYS = _EDITING_KEYS | {"enter", "escape", "tab", "up", "down", "pageup", "pagedown", "insert"}

@@ -40,6 +40,7 @@ _SWITCH = "Switch between the agent's terminal and its conversation."
 _TOOL_CALLS = "Unfold or fold the tool calls in the conversation."
 _PROJECT = "Choose the files that the project's worktrees get, and its set-up and check commands."
 _REVIEW = "Have another agent review the work, or stop that. Asks first."
+_ANSWER = "Answer the question; 0 is always No. If part of it is hidden, show it all first."
 _PREVIOUS = "Type in the previous terminal."
 _RECOVER = "Unlock the address book (the list of agents) after a crash."
 
@@ -63,15 +64,7 @@ def _list_text_box_actions(where: KeyContext, *names: str) -> list[UserAction]:
 
 
 _ACTIONS = (
-    UserAction(
-        KeyContext.AGENTS,
-        "answer",
-        tuple("0123456789"),
-        "",
-        "Answer the question; 0 is always No. If part of it is hidden, show it all first.",
-        writes=True,
-        takes_key=True,
-    ),
+    UserAction(KeyContext.AGENTS, "answer", tuple("0123456789"), "", _ANSWER, writes=True, takes_key=True),
     UserAction(
         KeyContext.AGENTS,
         "allow_all",
@@ -180,7 +173,7 @@ _ACTIONS = (
         "messages",
         "Read your unread messages, or else the selected agent's last exchange.",
     ),
-    UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Show up to nine agents side by side."),
+    UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Show several agents side by side."),
     UserAction(KeyContext.AGENTS, "previous_terminal", ("minus",), "", _PREVIOUS, writes=True, gives_way=True),
     UserAction(
         KeyContext.AGENTS,
@@ -212,6 +205,12 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.AGENTS, "tool_calls", ("O",), "", _TOOL_CALLS),
     UserAction(KeyContext.AGENTS, "zoom", ("Z",), "full screen", "Type in its terminal on the full screen."),
+    UserAction(
+        KeyContext.AGENTS, "divider_left", ("less_than_sign",), "", "Move the divider to the left.", gives_way=True
+    ),
+    UserAction(
+        KeyContext.AGENTS, "divider_right", ("greater_than_sign",), "", "Move the divider to the right.", gives_way=True
+    ),
     UserAction(
         KeyContext.AGENTS, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True
     ),
@@ -284,14 +283,17 @@ _ACTIONS = (
     UserAction(
         KeyContext.TERMINAL, "zoom", ("Z",), "full screen", "Give the terminal the full screen, or show the list again."
     ),
-    UserAction(KeyContext.TERMINAL, "to_list", ("left",), "", "Go to the list."),
-    UserAction(KeyContext.TERMINAL, "to_terminal", ("right",), "", "Go from the list to the terminal."),
+    UserAction(KeyContext.TERMINAL, "to_list", ("left",), "", "Go to the left in a cropped terminal, or to the list."),
+    UserAction(KeyContext.TERMINAL, "to_terminal", ("right",), "", "Go to the right in a cropped terminal."),
     UserAction(
         KeyContext.TERMINAL,
         "back",
         ("escape", "ctrl+right_square_bracket"),
         "back",
         "Scroll to the end; then go back to the list.",
+    ),
+    UserAction(
+        KeyContext.WALL, "answer", tuple("0123456789"), "", _ANSWER, writes=True, takes_key=True, gives_way=True
     ),
     UserAction(KeyContext.WALL, "open", ("enter",), "type", "Type in its tile, or read its conversation."),
     UserAction(

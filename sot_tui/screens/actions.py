@@ -131,7 +131,11 @@ def is_rebound(name: str, context: KeyContext) -> bool:
 
 def find_action_name_for_character(character: str, context: KeyContext) -> str | None:
     """Return the name of the action that a typed character runs in a context, or None if it runs none."""
-    key = "space" if character == " " else character
+    return find_action_name_for_key("space" if character == " " else character, context)
+
+
+def find_action_name_for_key(key: str, context: KeyContext) -> str | None:
+    """Return the name of the action that a key such as `ctrl+p` runs in a context, or None if it runs none."""
     return next((action.name for action in list_active_actions(context) if key in _keymap.get_keys(action)), None)
 
 

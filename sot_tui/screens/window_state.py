@@ -201,6 +201,11 @@ class DashboardState:
         hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
         return f"Press {hints}" if hints else ""
 
+    def clear_status_message(self) -> None:
+        self.last_outcome_at = 0.0
+        if self.on_outcome is not None:
+            self.on_outcome()
+
     def store_marks(self, key: str, values: dict[str, object]) -> None:
         """Show changed marks at once, and save them in the background. `key` is the one in the file."""
         self.marks = self.marks.with_preferences(key, values)

@@ -275,10 +275,14 @@ class AgentList(LineList):
     on_key = on_leave
 
     def on_mouse_scroll_down(self) -> None:
-        self.move_by_lines(1)
+        self._move_by_wheel(1)
 
     def on_mouse_scroll_up(self) -> None:
-        self.move_by_lines(-1)
+        self._move_by_wheel(-1)
+
+    def _move_by_wheel(self, lines: int) -> None:
+        if self.can_focus:  # otherwise the user types in the selected agent's terminal
+            self.move_by_lines(lines)
 
     def on_click(self, event: events.Click) -> None:
         """Filter by the clicked section heading, or expand the clicked group of hidden entries."""

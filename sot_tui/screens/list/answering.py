@@ -8,7 +8,7 @@ answer, the next open question is selected, except after a refusal or a start-up
 from __future__ import annotations
 
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from sot_tui.agents.channels.effects import DENY
 from sot_tui.agents.channels.request_form import PERMISSION
@@ -27,16 +27,41 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
+    from sot_tui.screens.answers.view import AgentQuestionView
     from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.terminals.pane import AgentPane
+    from sot_tui.screens.terminals.view import TerminalView
+
+
+class SelectedAgent(Protocol):
+    """The selection of the list or of the grid."""
+
+    by_user: bool
+    """Whether the user went to this agent's question, and so expects it."""
+
+    @property
+    def identity(self) -> str: ...
+    @property
+    def selected_entry(self) -> AgentListEntry | None: ...
+    def select_next_agent_after_answer(self) -> None: ...
+
+
+class QuestionPane(Protocol):
+    """Where the selected agent's question is shown: the pane beside the list, or a tile."""
+
+    view: TerminalView
+    request_view: AgentQuestionView
+    shown_question: ShownQuestionState
+    question_shown_at: float
+
+    @property
+    def display(self) -> bool: ...
 
 
 class QuestionAnswerer:
     """Decides whether a key or click may answer the question in the pane, and sends the answer."""
 
     def __init__(
-        self, screen: BaseScreen[None], selection: AgentSelection, pane: AgentPane, is_typing: Callable[[], bool]
+        self, screen: BaseScreen[None], selection: SelectedAgent, pane: QuestionPane, is_typing: Callable[[], bool]
     ) -> None:
         self._screen = screen
         self._machine_state = screen.machine_state
@@ -70,7 +95,7 @@ class QuestionAnswerer:
         """Return the key hints for the question's answers."""
         line = self._selection.selected_entry
         shown_question = self._pane.shown_question
-        machine = self._selection.selected_agent_machine_state
+        machine = self._machine_state.dashboard.get_machine(line)
         if line is None or machine.outage or not machine.fleet.is_host or self._explain_why_no_question_is_shown(line):
             return []
         if shown_question.question is None and self._pane.display:
@@ -182,7 +207,9 @@ class QuestionAnswerer:
             self._choose_and_send_answer_in_background(question, question.free_text_answer.key)
 
     def _choose_and_send_answer_in_background(self, question: AgentQuestion | None, key: str) -> None:
-        line = self._selection.get_selected_entry_or_raise()
+        line = self._selection.selected_entry
+        if line is None:
+            return
         self._in_flight.add(line.identity)
         self._screen.run_worker(self._choose_and_send_answer(line, question, key), group="answer", exit_on_error=False)
 

@@ -12,6 +12,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import KeyPress
 from sot_tui.screens.answers import guards
 from sot_tui.screens.base_screen import OPENING, BaseScreen
+from sot_tui.screens.list.interruption import InterruptedTypingGuard
 from sot_tui.screens.terminals import reserved_keys
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ class KeyRouter:
         self._machine_state = screen.machine_state
         self._focus = focus
         self._typing = focus.typing
+        self._guard = InterruptedTypingGuard(self._machine_state, self._typing)
         self._view = cockpit.pane.view
         self._exit: _LeaveTerminalKeyPress | None = None
         self._overdue: set[object] = set()
@@ -113,5 +115,9 @@ class KeyRouter:
                 0.0 if reserved_key else max(typing.ignores_keys_until, typed_at + guards.PAUSE_SECS)
             )
         else:
-            return False
+            return self._is_held_after_jump(key, is_leave_key=reserved_key is not None)
         return True
+
+    def _is_held_after_jump(self, key: KeyPress | str | None, *, is_leave_key: bool) -> bool:
+        context = self._focus.context_of_list_or_grid if self._typing.is_interrupted else None
+        return context is not None and self._guard.consume_key(key, context, is_leave_key=is_leave_key)

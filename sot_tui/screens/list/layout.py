@@ -1,20 +1,21 @@
-"""Divides the window between the agent list and the terminal."""
+"""Divides the window between the agent list and the terminal. No I/O."""
 
 from __future__ import annotations
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.list.arranging import SCROLLED_ROWS
+from sot_tui.screens.terminals.sizing import MIN_COLUMNS, MIN_ROWS
 
 BELOW_FROM = 60
 BESIDE_FROM = 120
 """Minimum window widths for placing the terminal below the list, and beside it."""
-PANEL_ROWS = 6
-_MIN_LIST_WIDTH = 38
-_MAX_LIST_WIDTH = 78
-_MIN_RAIL_WIDTH = 18
-_MAX_RAIL_WIDTH = 32
-_TERMINAL_WIDTH = 80
-"""The list grows beyond its minimum width only once the terminal beside it is this wide."""
+BAR_ROWS = 3
+"""The top bar, the status line and the key line."""
+_PANEL_ROWS = 6
+_MIN_LIST_WIDTH = 26
+_NARROW_LIST_WIDTH = 38
+_WIDE_LIST_WIDTH = 78
+"""Until the user moves the divider, the list has between these two widths. The first leaves the terminal 80 columns."""
 _DIVIDER_WIDTH = 2
 _TALL_FROM = 36
 """The minimum window height for reading a terminal below the list."""
@@ -40,61 +41,63 @@ class ListAndPaneLayout(NamedTuple):
     list_cells: int = 0
     """The list's width if it is beside the terminal, or its height if it is above."""
     panel: bool = False
-    has_reading_room: bool = True
-    """Whether the pane is large enough to be entered for reading. If not, that uses the full screen."""
-    has_rail: bool = False
-    """Whether the rail stands in for the list."""
+    is_short: bool = False
+    """Whether the window is so short that the list above the pane takes only the rows that it needs."""
 
     def with_room_for_prompt_box(self) -> ListAndPaneLayout:
         """Return the layout to use while the user writes a prompt.
 
         In a short window, the agent list shrinks to make room.
         """
-        is_low = self.kind == "below" and not self.has_reading_room
-        return self._replace(list_cells=min(self.list_cells, SCROLLED_ROWS)) if is_low else self
+        return self._replace(list_cells=min(self.list_cells, SCROLLED_ROWS)) if self.is_short else self
 
     def with_room_for_edit(self, rows: int, height: int) -> ListAndPaneLayout:
         """Shrink a short window's list, if an edit of `rows` rows then fits in the `height` that they share."""
         cells = height - _PANE_HEADER_ROWS - rows
         return self._replace(list_cells=cells) if SCROLLED_ROWS <= cells < self.list_cells else self
 
-    def get_focused_terminal_size(self, width: int, height: int) -> tuple[int, int]:
-        """Return the (columns, rows) of a focused agent terminal, given the area that it shares with the list."""
+    def get_terminal_size(self, width: int, height: int) -> tuple[int, int]:
+        """Return the (columns, rows) of the terminal's place in a window of this size.
+
+        What comes and goes is not counted: a banner, the filter, a question or the prompt box only crops the terminal.
+        """
+        rows = height - BAR_ROWS - _PANE_HEADER_ROWS
         if self.kind == "beside":
-            width = width - self.list_cells - _DIVIDER_WIDTH
+            width -= self.list_cells + _DIVIDER_WIDTH
             if self.panel:
-                height -= PANEL_ROWS
-        elif self.kind == "below" and self.has_reading_room:
-            width = width - 1
-            height = height - self.list_cells
-        return limit_terminal_size(width, height - _PANE_HEADER_ROWS)
+                rows -= _PANEL_ROWS
+        elif self.kind == "below" and not self.is_short and rows - self.list_cells >= MIN_ROWS:
+            # A lower pane crops the terminal anyway, so there it keeps the size that typing gives it.
+            rows -= self.list_cells
+        return max(_MIN_TERMINAL_WIDTH, width), max(_MIN_TERMINAL_HEIGHT, rows)
 
 
-def limit_terminal_size(columns: int, rows: int) -> tuple[int, int]:
-    return max(_MIN_TERMINAL_WIDTH, columns), max(_MIN_TERMINAL_HEIGHT, rows)
-
-
-def choose_typing_layout(width: int) -> ListAndPaneLayout:
-    """Give the terminal the window, less a rail if that leaves it a standard terminal's width."""
-    rail_width = min(_MAX_RAIL_WIDTH, width // 5, width - _TERMINAL_WIDTH - _DIVIDER_WIDTH)
-    if rail_width < _MIN_RAIL_WIDTH:
-        return ListAndPaneLayout("whole")
-    return ListAndPaneLayout("beside", rail_width, has_rail=True)
+def choose_list_width(window_width: int, chosen: int | None) -> int:
+    """Return the width of the list beside the pane. `chosen` is where the user has put the divider, if they have."""
+    if chosen is None:
+        return min(_WIDE_LIST_WIDTH, _NARROW_LIST_WIDTH + (window_width - BESIDE_FROM) // 2)
+    return max(_MIN_LIST_WIDTH, min(chosen, window_width - _DIVIDER_WIDTH - MIN_COLUMNS))
 
 
 def choose_window_split(
-    width: int, height: int, entry_count: int, need_count: int, section_count: int = 0
+    width: int,
+    height: int,
+    entry_count: int = 0,
+    need_count: int = 0,
+    section_count: int = 0,
+    *,
+    list_width: int | None = None,
 ) -> ListAndPaneLayout:
     """Decide how to divide the window between the agent list and the terminal pane.
 
-    Side by side, only the window's width counts, so the divider stays put. In a short window, the terminal pane shrinks
-    so that the list can show the agents that need the user.
+    Side by side, only the window's width and the user's `list_width` count, so the divider stays put. In a short
+    window, the terminal pane shrinks so that the list can show the agents that need the user.
     """
     if width >= BESIDE_FROM:
-        list_width = min(_MAX_LIST_WIDTH, _MIN_LIST_WIDTH + (width - BESIDE_FROM) // 2)
-        return ListAndPaneLayout("beside", list_width, panel=height >= _PANEL_FROM and width >= _PANEL_FROM_WIDTH)
+        has_panel = height >= _PANEL_FROM and width >= _PANEL_FROM_WIDTH
+        return ListAndPaneLayout("beside", choose_list_width(width, list_width), panel=has_panel)
     if width < BELOW_FROM:
-        return ListAndPaneLayout("alone", has_reading_room=False)
+        return ListAndPaneLayout("alone")
     if height >= _TALL_FROM:
         return ListAndPaneLayout("below", height * 2 // 5)
     half_height = (height - _FRAME_ROWS) // 2
@@ -102,4 +105,4 @@ def choose_window_split(
     height_for_needs = min(need_count + 1 + SCROLLED_ROWS, height - _ROWS_KEPT_FROM_NEEDS)
     max_height = max(half_height, height_for_needs)
     list_height = min(entry_count + max(section_count, _MIN_HEADING_ROWS), max_height)
-    return ListAndPaneLayout("below", max(1, list_height), has_reading_room=False)
+    return ListAndPaneLayout("below", max(1, list_height), is_short=True)

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
-from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.engine.client import RefreshGitStatus
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, AgentListSnapshot
+from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.fleet.values import RegistryReadStatus, State
 from sot_tui.screens import show
 from sot_tui.screens.answers.questions import find_reported_question
 from sot_tui.screens.list import layout, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
-from sot_tui.screens.list.rail import AgentRail
 from sot_tui.screens.reviews import status_text
 
 if TYPE_CHECKING:
@@ -25,8 +25,9 @@ if TYPE_CHECKING:
     from sot_tui.screens.terminals.pane import AgentPane
 
 _KINDS = ("beside", "below", "alone", "whole")
-_BAR_ROWS = 3
-"""The top bar, the status line and the key line."""
+_DIVIDER_STEP = 4
+_LIST_WIDTH = "list_width"
+"""The name under which the divider's place is saved."""
 
 
 @cache_last_result
@@ -57,8 +58,7 @@ class AgentListScreenLayout:
         self.prompt_bar = prompt_bar
         self.full_screen = False
         self.is_typing = False
-        """Whether the keys are meant for the terminal in the pane, which then gets the room."""
-        self.rail = AgentRail(screen.dashboard)
+        """Whether the keys are meant for the terminal in the pane."""
         self._selected_folder = ("", "")
 
     def compose(self) -> show.NonPaintingContainer:
@@ -69,27 +69,28 @@ class AgentListScreenLayout:
         shape = self.list_and_pane_layout
         self.pane.set_class(shape.kind == "beside", "beside", update=False)
         side = show.NonPaintingContainer(self.pane, self.prompt_bar, id="side")
-        return show.NonPaintingContainer(self._selection.lines, self.rail, side, id="cockpit", classes=shape.kind)
+        return show.NonPaintingContainer(self._selection.lines, side, id="cockpit", classes=shape.kind)
 
     @property
     def list_and_pane_layout(self) -> layout.ListAndPaneLayout:
         """The current division of the window between list and pane."""
-        if self.full_screen:
+        is_narrow = self._screen.app.size.width < layout.BESIDE_FROM
+        if self.full_screen or (self.pane.is_entered and is_narrow):
             return layout.ListAndPaneLayout("whole")
-        if self.is_typing:
-            return layout.choose_typing_layout(self._screen.app.size.width)
-        return self._choose_watching_layout()
+        return self._choose_split()
 
-    def _choose_watching_layout(self) -> layout.ListAndPaneLayout:
+    def _choose_split(self) -> layout.ListAndPaneLayout:
         agents = self._machine_state.dashboard.all_agents
         line = self._selection.selected_entry
         size = self._screen.app.size
         # Seen or not, a task that waits counts, so that looking does not move the divider. A question needs the space.
         is_asking = line is not None and line.state is State.BLOCKED
         needs = 0 if is_asking else _count_waiting_lines(agents)
-        shape = layout.choose_window_split(*size, len(agents.entries), needs, _count_sections(agents))
-        if line and line.state is State.BLOCKED and shape.kind == "below" and not shape.has_reading_room:
-            other_rows = _BAR_ROWS + self._count_filter_rows()
+        shape = layout.choose_window_split(
+            *size, len(agents.entries), needs, _count_sections(agents), list_width=self._chosen_list_width
+        )
+        if line and is_asking and shape.is_short:
+            other_rows = layout.BAR_ROWS + self._count_filter_rows()
             if line.agent.queue.prompts:
                 other_rows += 1
             shape = shape.with_room_for_edit(self._count_rows_of_edit(line, size.width - 1), size.height - other_rows)
@@ -103,20 +104,37 @@ class AgentListScreenLayout:
         return self.pane.request_view.count_rows_needed_for_question(question, width)
 
     def get_new_terminal_size(self) -> tuple[int, int]:
-        """Return the (columns, rows) for a terminal that is watched beside the list, until the user types in it.
+        """Return the (columns, rows) that a terminal has in the pane."""
+        size = self._screen.app.size
+        return layout.choose_window_split(*size, list_width=self._chosen_list_width).get_terminal_size(*size)
 
-        No rows count as covered: a banner may show only for a moment, and the terminal would stay too short.
-        """
-        width, height = self._screen.app.size
-        return layout.choose_window_split(width, height, 0, 0).get_focused_terminal_size(width, height - _BAR_ROWS)
+    @property
+    def _chosen_list_width(self) -> int | None:
+        saved = self._machine_state.dashboard.marks.get_saved_preference(_LIST_WIDTH)
+        return int(saved) if re.fullmatch(r"[0-9]{1,5}", saved) else None
 
-    def get_typing_size(self) -> tuple[int, int]:
-        """Return the (columns, rows) of the terminal in which the user types."""
-        return self.list_and_pane_layout.get_focused_terminal_size(self._screen.app.size.width, self._count_body_rows())
+    def move_divider_to(self, column: int) -> None:
+        """Give the list this width, as far as the window allows, and remember it."""
+        shape = self.list_and_pane_layout
+        width = layout.choose_list_width(self._screen.app.size.width, column)
+        if shape.kind == "beside" and width != shape.list_cells:
+            self._machine_state.dashboard.store_marks(SCREEN, {_LIST_WIDTH: str(width)})
 
-    def _count_body_rows(self) -> int:
-        banner_rows = self._screen.get_cached_child("banners", Vertical).outer_size.height
-        return self._screen.app.size.height - _BAR_ROWS - banner_rows - self._count_filter_rows()
+    def action_divider_left(self) -> None:
+        self._step_divider(-_DIVIDER_STEP)
+
+    def action_divider_right(self) -> None:
+        self._step_divider(_DIVIDER_STEP)
+
+    def _step_divider(self, cells: int) -> None:
+        before = self.list_and_pane_layout
+        self.move_divider_to(before.list_cells + cells)
+        if before.kind != "beside":
+            self._machine_state.show_error(
+                f"There is a divider only while the list is beside the pane, from {layout.BESIDE_FROM} columns"
+            )
+        elif self.list_and_pane_layout == before:
+            self._machine_state.show_error("The divider goes no further")
 
     def _count_filter_rows(self) -> int:
         return 1 if self._selection.filter.display else 0
@@ -160,13 +178,10 @@ class AgentListScreenLayout:
         self._screen.get_cached_child("cockpit", show.NonPaintingContainer).update_classes(classes)
         pane.set_class(shape.kind == "beside", "beside")
         pane.show_bottom_panel(is_shown=shape.panel)
-        self.rail.display = shape.has_rail
-        lines.display = shape.kind != "whole" and not shape.has_rail
+        lines.display = shape.kind != "whole"
         pane.display = shape.kind != "alone"
-        if shape.has_rail:
-            self.rail.show_agents(lines.line_keys, self._selection.identity, shape.list_cells, self._count_body_rows())
-        else:
-            lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
-            lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
+        lines.styles.width = shape.list_cells if shape.kind == "beside" else "1fr"
+        lines.styles.height = shape.list_cells if shape.kind == "below" else "1fr"
         pane.show_agent(line, placeholder, watched=self._screen.is_current and pane.display)
+        pane.fit_terminal(shape.get_terminal_size(*self._screen.app.size))
         self.prompt_bar.show_agent_prompt_queue(None if pane.is_entered else line)

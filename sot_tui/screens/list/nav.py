@@ -32,6 +32,7 @@ from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.list.terminal_focus import TerminalFocusController
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
+from sot_tui.screens.terminals.divider import PaneDivider
 from sot_tui.screens.terminals.pane import AgentPane
 from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.filter import FilterLine
@@ -61,7 +62,10 @@ class AgentListScreen(BaseScreen[None]):
     def __init__(self, machine_state: MachineState, connections: MachineConnections | None) -> None:
         super().__init__(machine_state)
         self.selection = AgentSelection(
-            machine_state, on_move=self._refresh_terminal_pane, in_use=self._get_agent_with_input_focus
+            machine_state,
+            on_move=self._refresh_terminal_pane,
+            in_use=self._get_agent_with_input_focus,
+            on_pick=self._switch_to_agent_clicked_while_typing,
         )
         self.pane = AgentPane(machine_state)
         self.prompt_bar = PromptBoxWithQueueSummary(machine_state, self._handle_prompt_box_toggle)
@@ -158,8 +162,6 @@ class AgentListScreen(BaseScreen[None]):
     on_mount = on_resize = on_screen_resume = on_screen_suspend = refresh_from_agent_snapshot
 
     def _refresh_terminal_pane(self) -> None:
-        if self.terminal.agent and not self._cockpit.list_and_pane_layout.has_reading_room:
-            self._cockpit.full_screen = True
         self._cockpit.apply_layout_and_show_agent()
         self.get_cached_child("message", show.SanitizedTextWidget).set_class(self._cockpit.is_typing, "one-line")
         self.terminal.sync_focus_with_terminal_pane()
@@ -211,10 +213,15 @@ class AgentListScreen(BaseScreen[None]):
     def update_key_hint_line(self) -> None:
         if self.is_open and not self.is_current:
             return  # it is updated when the screen is uncovered
-        if not self._cockpit.is_typing or not self.is_open:
+        typing = self.terminal.typing
+        if self.is_open and self._cockpit.is_typing:
+            hints = self.terminal.build_leave_hints()
+        elif self.is_open and typing.is_interrupted and self.list_has_focus():
+            hints = self.get_key_hints_to_show_first() + typing.build_interruption_hints(KeyContext.AGENTS)
+        else:
             super().update_key_hint_line()
             return
-        self.get_cached_child("keys", KeyHintLine).show_hints((), self.terminal.build_leave_hints())
+        self.get_cached_child("keys", KeyHintLine).show_hints((), hints)
 
     def shows_agent_states(self) -> bool:
         return True
@@ -251,12 +258,19 @@ class AgentListScreen(BaseScreen[None]):
     @on(LineList.Clicked, "#fleet")
     def _mark_clicked_entry_seen(self, event: LineList.Clicked) -> None:
         """Mark the clicked agent's finished work as seen. Selecting it by keyboard does not."""
+        if self._cockpit.is_typing:
+            return  # switching to its terminal has done that
+        self.terminal.typing.end_interruption()
         self._seen.mark_seen(self.machine_state.find_agent_list_entry(event.key))
         self.selection.picked_key = event.key
 
-    @on(LineList.Clicked, "#rail LineList")
-    def _switch_to_clicked_agent(self, event: LineList.Clicked) -> None:
-        self.views.go_on_typing_to(event.key)
+    def _switch_to_agent_clicked_while_typing(self, key: str) -> None:
+        if self._cockpit.is_typing and self.is_active and self.dashboard.was_last_input_a_click:
+            self.views.go_on_typing_to(key)
+
+    @on(PaneDivider.Dragged)
+    def _move_divider(self, event: PaneDivider.Dragged) -> None:
+        self._cockpit.move_divider_to(event.column)
 
     @on(LineList.Opened, "#fleet")
     async def _select_and_open_entry(self, event: LineList.Opened) -> None:
@@ -367,7 +381,9 @@ class AgentListScreen(BaseScreen[None]):
             self._listing.act_on_planned_tasks(name)
 
     def action_back(self) -> None:
-        if self.pane.is_scrolled_away_from_end:
+        if self.terminal.typing.is_interrupted and self.list_has_focus():
+            self.terminal.typing.end_interruption()
+        elif self.pane.is_scrolled_away_from_end:
             self.pane.scroll_to_end()
         elif not self.list_has_focus():
             self.terminal.leave_terminal()
@@ -392,7 +408,7 @@ class AgentListScreen(BaseScreen[None]):
         return OpeningActions(self, self.selection, self._seen, self.terminal_size, self.terminal)
 
     def get_action_owner(self, name: str) -> object:
-        owners = (self, self._listing, self._replying, self.views, self.agents)
+        owners = (self, self._cockpit, self._listing, self._replying, self.views, self.agents)
         # `opening` is imported on first use, so it is asked last.
         return next((owner for owner in owners if hasattr(owner, f"action_{name}")), None) or self.opening
 

@@ -87,7 +87,12 @@ class PaneActions(ActionGroup):
     def action_scroll_back(self) -> None:
         self.action_type(types=False)
 
-    action_to_terminal = action_scroll_back
+    def action_to_terminal(self) -> None:
+        if not self._pan_terminal(1):
+            self.action_scroll_back()
+
+    def _pan_terminal(self, direction: int) -> bool:
+        return self.pane.is_entered and self.pane.view.display and self.pane.view.pan(direction)
 
     def _resume_and_enter(self, line: AgentListEntry, row: str) -> None:
         """Enter a resting task's terminal, and again once its agent has resumed."""
@@ -144,7 +149,8 @@ class PaneActions(ActionGroup):
         self.terminal.go_to_previous_terminal()
 
     def action_to_list(self) -> None:
-        self.terminal.focus_list()
+        if not self._pan_terminal(-1):
+            self.terminal.focus_list()
 
     def action_zoom(self) -> None:
         self.terminal.toggle_full_screen()

@@ -70,15 +70,21 @@ def choose_next_agent(
 class AgentSelection:
     """Tracks which agent is selected in the list.
 
-    `on_move` is called when the user selects another agent. `in_use` returns the agent whose terminal the user is
-    typing into or reading; the list filter never hides that agent.
+    `on_move` is called when another agent is selected, and before it `on_pick` if that was done in the list itself.
+    `in_use` returns the agent whose terminal the user is typing into or reading; the filter never hides that agent.
     """
 
     def __init__(
-        self, machine_state: MachineState, *, on_move: Callable[[], None], in_use: Callable[[], AgentListEntry | None]
+        self,
+        machine_state: MachineState,
+        *,
+        on_move: Callable[[], None],
+        in_use: Callable[[], AgentListEntry | None],
+        on_pick: Callable[[str], None] = lambda _: None,
     ) -> None:
         self._machine_state = machine_state
         self._on_move = on_move
+        self._on_pick = on_pick
         self._in_use = in_use
         self.lines = AgentList(machine_state)
         self.filter = FilterLine("fleet")
@@ -261,6 +267,12 @@ class AgentSelection:
         """Update the selection after the list's cursor has moved."""
         line = self.lines.entry_under_cursor
         if line is not None and line.identity != self.identity:
+            self._on_pick(line.identity)
+            self._follow_cursor()
+
+    def _follow_cursor(self) -> None:
+        line = self.lines.entry_under_cursor
+        if line is not None and line.identity != self.identity:
             if self.selected_entry_key != self._followed_key:
                 self.by_user = True
                 self.picked_key = line.identity
@@ -287,7 +299,7 @@ class AgentSelection:
                 self.show_entries_matching_filter()
             self.lines.select_key(line.identity)
             self.picked_key = line.identity
-            self.handle_list_cursor_move()
+            self._follow_cursor()
 
     def move_cursor_quietly(self, key: str) -> str:
         """Select an agent without calling `on_move`, and return the id that is selected afterwards."""

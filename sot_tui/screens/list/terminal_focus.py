@@ -21,24 +21,24 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.main_layout import AgentListScreenLayout
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
+    from sot_tui.screens.terminals.wall import TerminalGridScreen
 
 
 class TerminalLeaveDestination(NamedTuple):
     """Where to return when the user leaves a terminal.
 
-    If the terminal is a shell, `line` is the list entry that it was opened from. If the user came from the grid of
-    terminals, `wall` lists the terminals in that grid.
+    If the terminal is a shell, `line` is the list entry that it was opened from.
     """
 
     line: str = ""
-    wall: tuple[str, ...] = ()
+    is_grid: bool = False
     return_to_round: Callable[[], None] | None = None
 
     @property
     def name(self) -> str:
         if self.return_to_round:
             return "review"
-        return "grid" if self.wall else "list"
+        return "grid" if self.is_grid else "list"
 
 
 class TerminalFocusController:
@@ -67,6 +67,9 @@ class TerminalFocusController:
         """The identity of the agent whose terminal has the focus. Empty while the list has it."""
         self.origin = TerminalLeaveDestination()
         self._selected_on_leaving = ""
+        self.tiles: list[str] = []
+        """The agents that the grid shows, or showed when it was last open."""
+        self._grid: TerminalGridScreen | None = None
 
     @property
     def is_typing_into_agent(self) -> bool:
@@ -75,11 +78,8 @@ class TerminalFocusController:
 
     def build_leave_hints(self) -> list[tuple[Content, str]]:
         """Return the key line for typing into a terminal, where only the keys that leave it are the dashboard's."""
-        context = KeyContext.WALL if self.origin.wall else KeyContext.AGENTS
+        context = KeyContext.WALL if self.origin.is_grid else KeyContext.AGENTS
         return self.typing.build_key_hints(self.origin.name, None if self.origin.return_to_round else context)
-
-    def get_new_terminal_size(self) -> tuple[int, int]:
-        return self._cockpit.get_new_terminal_size()
 
     def enter_terminal(
         self, *, types: bool = True, full_screen: bool = False, origin: TerminalLeaveDestination | None = None
@@ -92,8 +92,6 @@ class TerminalFocusController:
         self.origin = origin or self.origin
         self.agent = self._selection.identity
         self._selection.picked_key = self.agent
-        if not cockpit.is_typing:
-            cockpit.rail.forget_places()
         if types and self._selection.can_type_into_terminal():
             self._begin_typing(self.agent, is_switch=False)
         else:
@@ -120,6 +118,7 @@ class TerminalFocusController:
         pane.close_search()
         pane.is_entered = True
         pane.view.can_focus = pane.conversation.can_focus = True
+        self._selection.lines.can_focus = not self._cockpit.is_typing  # a click there then switches terminals
         self._redraw()
         self.typing.send_first_key()
         if self.agent:
@@ -147,6 +146,8 @@ class TerminalFocusController:
             self.close_screens_and_select_entry("")
         if self._can_show_side_by_side(visit.pair):
             self._open_agent_and_shell(visit, is_switch=is_switch)
+        elif visit.in_grid and visit.agent in self.tiles:
+            self._open_grid(visit, types=True, is_switch=is_switch)
         elif self._selection.identity:
             self._cockpit.full_screen = visit.full_screen
             self.switch_to_agent(visit.agent)
@@ -173,7 +174,9 @@ class TerminalFocusController:
         from sot_tui.screens.terminals.wall import AgentAndShellScreen  # noqa: PLC0415  (not in the first frame)
 
         self.focus_list()
-        self._screen.app.push_screen(AgentAndShellScreen(self._machine_state, self, visit, is_switch=is_switch))
+        self._screen.app.push_screen(
+            AgentAndShellScreen(self._machine_state, self, visit, types=True, is_switch=is_switch)
+        )
 
     def toggle_full_screen(self) -> None:
         """Switch the terminal between the full screen and its pane."""
@@ -194,6 +197,7 @@ class TerminalFocusController:
             pane.close_search()
             pane.is_entered = False
             pane.view.can_focus = pane.conversation.can_focus = False
+            self._selection.lines.can_focus = True
             pane.view.action_last()
             self._redraw()
             self._screen.set_focus(self._selection.lines)
@@ -205,8 +209,8 @@ class TerminalFocusController:
         self.focus_list()
         self._selection.select_entry(origin.line)
         self._selected_on_leaving = self._selection.identity
-        if origin.wall:
-            self.open_terminal_grid(origin.wall)
+        if origin.is_grid:
+            self.open_terminal_grid()
         elif origin.return_to_round:
             origin.return_to_round()
 
@@ -228,32 +232,58 @@ class TerminalFocusController:
         self._screen.set_focus(self._selection.lines)
         self._selection.select_entry(key)
 
+    @property
+    def _active_grid(self) -> TerminalGridScreen | None:
+        return self._grid if self._grid is not None and self._grid.is_active else None
+
+    @property
+    def context_of_list_or_grid(self) -> KeyContext | None:
+        """The keys of the list or the grid, if one of them has the keyboard."""
+        if self._active_grid:
+            return KeyContext.WALL
+        return KeyContext.AGENTS if self._screen.is_active and self._screen.list_has_focus() else None
+
     def go_to_next_waiting_agent(self) -> None:
-        """Select the next agent that needs the user, closing any screens that cover the list.
+        """Select the next agent that needs the user: in the open grid if it has a tile, or else in the list.
 
         If no agent needs the user, only show a message that says so.
         """
-        key = self._selection.step_to_next_waiting_agent(shown_only=False, after_this=self._screen.is_active)
-        if key:
-            self.close_screens_and_select_entry(key)
-        else:
+        selection = self._selection
+        grid = self._active_grid
+        is_at_selected = grid.selected == selection.identity if grid else self._screen.is_active
+        key = selection.step_to_next_waiting_agent(shown_only=False, after_this=is_at_selected)
+        if not key:
             self._machine_state.show_success(format_no_waiting_agents_text(self._machine_state))
+            return
+        was_typing = self.typing.has_keyboard
+        if was_typing or self.typing.is_interrupted:
+            self.typing.interrupted_at = self._machine_state.dashboard.typed_at
+        if grid and grid.select_tile_of(key):
+            selection.move_cursor_quietly(key)
+        else:
+            self.close_screens_and_select_entry(key)
+        if was_typing:
+            selection.by_user = False  # so a digit that was already on its way does not answer
 
-    def open_terminal_grid(self, previous: tuple[str, ...] = ()) -> None:
-        """Show several terminals side by side. `previous` lists those that the grid showed last."""
+    def open_terminal_grid(self) -> None:
+        """Show several terminals side by side."""
+        self._open_grid(TerminalVisit(self._selection.identity))
+
+    def _open_grid(self, visit: TerminalVisit, *, types: bool = False, is_switch: bool = False) -> None:
         from sot_tui.screens.terminals.wall import TerminalGridScreen  # noqa: PLC0415  (not in the first frame)
 
         self.focus_list()
         self._selection.hide_explanation_of_marks()  # a tile would send the keys that it names to its agent
-        self._screen.app.push_screen(TerminalGridScreen(self._machine_state, self, self._selection.identity, previous))
+        self._grid = TerminalGridScreen(self._machine_state, self, visit, types=types, is_switch=is_switch)
+        self._screen.app.push_screen(self._grid)
 
-    def enter_from_grid(self, agent: str, shown: Sequence[str], *, full_screen: bool) -> None:
+    def enter_from_grid(self, agent: str, *, full_screen: bool) -> None:
         """Show one of the grid's agents alone, until the user leaves it."""
         if self._machine_state.find_agent_list_entry(agent):
-            self._reenter(TerminalVisit(agent, full_screen), TerminalLeaveDestination(wall=tuple(shown)))
+            self._reenter(TerminalVisit(agent, full_screen), TerminalLeaveDestination(is_grid=True))
 
     def sync_focus_with_terminal_pane(self) -> None:
-        """Return focus to the list if the focused terminal has closed. Otherwise resize it to fit its pane."""
+        """Return focus to the list if the focused terminal has closed."""
         if not self.agent:
             return
         screen = self._screen
@@ -268,6 +298,4 @@ class TerminalFocusController:
             return
         if screen.focused in {None, pane.view, pane.conversation} - {pane.visible_terminal_or_conversation}:
             screen.set_focus(pane.visible_terminal_or_conversation)
-        if pane.view.is_typing:
-            pane.view.queue_resize_to_dashboard_size(self._cockpit.get_typing_size(), self.typing.window_name)
         self.typing.mark_watched_turn_seen(selection.get_selected_entry_or_raise(), screen)

@@ -43,16 +43,15 @@ class AutoConnectingTerminalView(SearchableTerminalDisplay):
         self.not_live: TerminalUnavailable | None = None
         """Why the terminal is not running, once that is known."""
         self.is_opening = False
-        self._switched_at = 0.0
-
-    @property
-    def is_typing(self) -> bool:
-        """Whether the user's key presses are sent to the agent."""
-        return False
+        self.switched_at = 0.0
+        """When this view was last given another terminal, by the monotonic clock."""
+        self.connection_number = 0
+        """Counts the connections that this view has had."""
 
     def attach_viewer(self, viewer: TerminalViewer) -> None:
         """Show a live terminal, and listen for its clipboard requests."""
         super().attach_viewer(viewer)
+        self.connection_number += 1
         viewer.on_copied(lambda text: self._forward_clipboard_request(viewer, text))
 
     def _forward_clipboard_request(self, viewer: TerminalViewer, text: str) -> None:
@@ -78,9 +77,9 @@ class AutoConnectingTerminalView(SearchableTerminalDisplay):
             self.is_opening = row is not None
             self.show_static_screen(None)
             if row is not None:
-                is_switching_quickly = not self.is_typing and monotonic() - self._switched_at < DEBOUNCE_SECS
+                is_switching_quickly = not self.is_typing and monotonic() - self.switched_at < DEBOUNCE_SECS
                 self._connect_to_agent_terminal(row.id, DEBOUNCE_SECS if is_switching_quickly else 0)
-                self._switched_at = monotonic()
+                self.switched_at = monotonic()
         elif row and previous and not self.is_live:
             # Try again when the terminal changes. Only a new phase interrupts an attempt that is under way.
             has_new_phase = row.phase != previous.phase

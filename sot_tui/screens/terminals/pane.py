@@ -27,6 +27,7 @@ from sot_tui.screens.terminals.divider import PaneDivider
 from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlacer, ShownQuestionState
 from sot_tui.screens.terminals.search_line import PaneSearchLine
+from sot_tui.screens.terminals.sizing import TerminalSizer
 from sot_tui.screens.terminals.view import TerminalView
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
     from sot_tui.screens.terminals.last_exchange import LastExchange
     from sot_tui.screens.window_state import MachineState
+    from sot_tui.wake.terminal import ScreenSnapshot
 
 _MIN_WIDTH = 20
 """Text is laid out for at least this many cells, even if the pane is narrower or has no size yet."""
@@ -79,6 +81,7 @@ class AgentPane(Horizontal):
         self.view = TerminalView(machine_state.client, id="terminal")
         """The agent's terminal."""
         self.view.can_focus = False
+        self._sizer = TerminalSizer(self.view, machine_state.dashboard, is_passed_by=True)
         self.conversation = ConversationView(id="conversation")
         self.conversation.can_focus = False
         self.conversation.display = False
@@ -159,6 +162,10 @@ class AgentPane(Horizontal):
         # A session that runs outside our terminals can only be shown as a conversation.
         if any(session.transcript and not session.row for session in machine.fleet.sessions.values()):
             self.conversation.preload_renderer_in_background()
+
+    def fit_terminal(self, size: tuple[int, int]) -> None:
+        """Give the terminal this size, unless another view is shown in its place."""
+        self._sizer.fit(None if self.shows_conversation else self._entry, size, may_be_small=True)
 
     def _is_there_any_mail(self) -> bool:
         machines = self._machine_state.dashboard.machines.values()
@@ -296,6 +303,8 @@ class AgentPane(Horizontal):
         self._draw_bottom_panel(fleet, width)
         self._search_line.update_match_count()
         self._draw_divider(thick_rows=placed.window_rows if placed.shown.fully_visible else range(0))
+        # Below the list, a terminal has the window's whole width, as it does for typing.
+        self.set_class(self.view.display and placed.shown.question is None and not self.has_class("beside"), "flush")
         self._publish_changes(placed.shown)
 
     def _capture_state(self, width: int) -> PaneState:
@@ -375,16 +384,26 @@ class AgentPane(Horizontal):
         if self.shows_conversation:
             return "" if self.conversation.frame.at_end else "more below ↓"
         if snapshot is None or not terminal.display:
-            return "last screen" if terminal.not_live and terminal.not_live.screen else ""
+            if not (terminal.not_live and terminal.not_live.screen):
+                return ""
+            return "last screen, cropped" if terminal.hides_columns or terminal.hides_rows else "last screen"
         if shown.is_reported and terminal.is_typing:
             return "its question is in the list"
         if terminal.rows_scrolled_up:
             return f"{pluralize(terminal.rows_scrolled_up, 'line')} back"
         if snapshot.lag:
             return f"{max(1, snapshot.lag // _BYTES_PER_KIB)} KiB behind"
-        if terminal.is_typing or shown.question or not terminal.hides_top_of_screen:
+        return self._describe_cropping(snapshot.screen, shown)
+
+    def _describe_cropping(self, screen: ScreenSnapshot, shown: ShownQuestionState) -> str:
+        terminal = self.view
+        # Below the list, the bar beside a question takes one column of the terminal.
+        is_only_bar = shown.question is not None and screen.columns == terminal.outer_size.width + 1
+        if terminal.hides_columns and not is_only_bar:
+            return "cropped" if terminal.is_typing else f"cropped ({actions.key_label_for('to_terminal')})"
+        if shown.question or not terminal.hides_rows:
             return ""
-        return "more above ↑" if self.is_entered else f"more above ({actions.key_label_for('scroll_back')})"
+        return "cropped" if self.is_entered else f"cropped above ({actions.key_label_for('scroll_back')})"
 
     def _draw_bottom_panel(self, fleet: Fleet, width: int) -> None:
         if not self._bottom_panel.display:

@@ -18,9 +18,18 @@ from sot_tui.screens import actions
 from sot_tui.screens.internals.widgets import refresh_changed_lines
 from sot_tui.screens.terminals import cells
 from sot_tui.screens.terminals.search_matches import SearchResults
-from sot_tui.screens.terminals.viewport import CellPosition, Viewport, fit_rows, get_screen_row, view_end_of_screen
+from sot_tui.screens.terminals.viewport import (
+    BEYOND_ROW,
+    CellPosition,
+    CellRow,
+    ShownLine,
+    TerminalRow,
+    Viewport,
+    get_screen_row,
+    is_row_blank,
+    view_screen,
+)
 from sot_tui.screens.terminals.window_colours import get_window_palette
-from sot_tui.screens.terminals.wrapping import BEYOND_ROW, CellRow, ShownLine, TerminalRow
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
@@ -121,6 +130,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """How many updates have arrived without a pause of `BUSY_SECS`."""
         self._scroll_top: int | None = None
         """The index of the first visible row while the user is scrolled up, else None."""
+        self._panned_columns = 0
+        """How far the user has moved a terminal that is too wide to the left."""
         self._history_cache: dict[int, TerminalRow] = {}
         self._history_start = 0
         """The index of the oldest row that the scrollback still has."""
@@ -141,7 +152,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._end_view = Viewport()
         """What is shown while the user is not scrolled up."""
         self._arranged_screen: ScreenSnapshot | None = None
-        self._arranged_limits: tuple[int, int, int | None] | None = None
+        self._arranged_limits: tuple[int, int | None, bool] | None = None
         self._viewport = Viewport()
         self._arranged_size = (0, 0)
         self._drawn_cursor: CellPosition | None = None
@@ -175,6 +186,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         """Disconnect, and show a fixed screen or nothing."""
         self.detach_viewer()
         self._scroll_top = None
+        self._panned_columns = 0
         self._selected_range = None
         self._is_selecting = False
         self._deferred_screen = None
@@ -189,6 +201,11 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     def is_live(self) -> bool:
         """Whether a running terminal is attached."""
         return self._viewer is not None
+
+    @property
+    def is_typing(self) -> bool:
+        """Whether the user's key presses are sent to the agent."""
+        return False
 
     @property
     def current_snapshot(self) -> ScreenSnapshot | None:
@@ -265,7 +282,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def _top_row_when_unscrolled(self) -> int:
         """The index of the first whole row in view when the user is not scrolled up."""
-        return self._screen_start + (self._end_view.whole_rows.start if self._end_view.above else 0)
+        return self._screen_start + self._end_view.top
 
     @property
     def _top_row(self) -> int:
@@ -273,38 +290,68 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         return self._top_row_when_unscrolled if self._scroll_top is None else self._scroll_top
 
     @property
-    def hides_top_of_screen(self) -> bool:
-        """Whether the widget is too low for the text at the top of the terminal's screen."""
-        return bool(self._viewport.lines) and not all(line.is_blank for line in self._viewport.above)
+    def hides_rows(self) -> bool:
+        """Whether the widget is too low for the text on the terminal's screen."""
+        screen = self._screen
+        shown = self._end_view.whole_rows
+        if screen is None or not shown:
+            return False
+        hidden = screen.rows[: shown.start] + screen.rows[shown.stop : self._first_hidden_row]
+        return not all(map(is_row_blank, hidden))
+
+    @property
+    def hides_columns(self) -> bool:
+        """Whether the widget is too narrow for the text of the rows that it shows."""
+        width = self.outer_size.width
+        if self._screen is None or not 0 < width < self._screen.columns:
+            return False
+        return bool(self._viewport.left) or not all(is_row_blank(line.cells[width:]) for line in self._viewport.lines)
 
     def _arrange_lines(self) -> None:
         """Decide what each line shows."""
         width, height = self.outer_size  # the widget has no border, and `size` is slow
         self._arranged_size = (width, height)
         screen = self._screen
-        limits = (width, height, self._first_hidden_row)
+        end_row = self._first_hidden_row
+        limits = (height, end_row, self.is_typing)
         if screen is not self._arranged_screen or limits != self._arranged_limits:
             self._arranged_screen = screen
             self._arranged_limits = limits
-            self._end_view = view_end_of_screen(screen, *limits) if screen else Viewport()
-        if self._scroll_top is None:
-            self._viewport = self._end_view
-        else:
-            top = self._scroll_top - self._screen_start
-            lines = self.fit_screen_rows(range(top, top + height))
-            self._viewport = Viewport(lines[:height], below=lines[height:])
+            if screen is None:
+                self._end_view = Viewport()
+            else:
+                self._end_view = view_screen(screen, height, end_row, follows_cursor=self.is_typing)
+        self._viewport = self._end_view if self._scroll_top is None else self._view_rows_from(self._scroll_top)
+        if screen is not None and 0 < width < screen.columns:
+            self._viewport = self._viewport.pan_to_column(self._find_column_to_show(screen), width)
         shows_cursor = self.has_focus and screen is not None and screen.cursor_visible
         is_ours_to_draw = shows_cursor and not self._is_cursor_drawn_by_outer_terminal
         self._drawn_cursor = self._cursor_position() if is_ours_to_draw else None
 
-    def fit_screen_rows(self, rows: range) -> list[ShownLine]:
-        """Return the lines that these screen rows take in this widget. Negative rows are in the scrollback."""
-        screen = self._screen
-        if screen is None:
-            return []
-        end = screen.lines if self._first_hidden_row is None else min(screen.lines, self._first_hidden_row)
-        contents = [self._get_row(row) for row in range(rows.start, min(rows.stop, end))]
-        return fit_rows(contents, rows.start, screen.columns, self.outer_size.width)
+    def _view_rows_from(self, row_index: int) -> Viewport:
+        top = row_index - self._screen_start
+        end = len(self._screen.rows[: self._first_hidden_row]) if self._screen else top
+        rows = range(top, min(end, top + self.outer_size.height))
+        return Viewport([ShownLine(self._get_row(row).cells, row) for row in rows], top)
+
+    def _find_column_to_show(self, screen: ScreenSnapshot) -> int:
+        """Return the column that cropping must not hide: that of the current match, or where the user is."""
+        results = self._search_results
+        if results.matches:
+            return results.matches[results.current].end - 1
+        column = screen.cursor_x if self.is_typing else self._panned_columns + self.outer_size.width - 1
+        return min(column, screen.columns - 1)
+
+    def pan(self, direction: int) -> bool:
+        """Show more of a cropped terminal to the right (1) or to the left (-1). Return whether there was any."""
+        width = self.outer_size.width
+        hidden = max(0, self._screen.columns - width) if self._screen else 0
+        before = min(self._panned_columns, hidden)
+        self._panned_columns = max(0, min(hidden, before + direction * (width // 2)))
+        self._selected_range = None
+        self.repaint()
+        self.post_message(self.Changed())
+        return self._panned_columns != before
 
     def _get_row(self, screen_row: int) -> TerminalRow:
         if screen_row < 0 or self._screen is None:
@@ -317,17 +364,19 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self._first_hidden_row = row
             self.repaint()
 
-    def locate_screen_rows(self, rows: range) -> dict[int, int]:
+    def locate_screen_rows(self, rows: range, columns: int) -> dict[int, int]:
         """Map each row of the dashboard's window that shows one of these screen rows to that row.
 
-        The result is empty unless all of them are wholly in view.
+        The result is empty unless the first `columns` cells of all of them are in view.
         """
         self._arrange_lines()
         whole_rows = self._viewport.whole_rows
         if rows.start < whole_rows.start or rows.stop > whole_rows.stop:
             return {}
-        starts = enumerate((line.terminal_rows.start for line in self._viewport.lines), self.region.y)
-        return {window_row: row for window_row, row in starts if row in rows}
+        if self._viewport.left or columns > self.outer_size.width:
+            return {}
+        lines = enumerate(self._viewport.lines, self.region.y)
+        return {window_row: line.row for window_row, line in lines if line.row in rows}
 
     def _cursor_position(self) -> CellPosition | None:
         """Return the cursor's position in the widget, even if it is hidden. None if it is out of view."""
@@ -342,11 +391,11 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         highlights: list[_Highlight] = []
         results = self._search_results
         if results.matches and shown is not None:
-            for row in shown.terminal_rows:
-                for index in results.list_indices_on_row(self._screen_start + row):
-                    match = results.matches[index]
-                    kind = "here" if index == results.current else "hit"
-                    highlights.append((shown.find_column(row, match.start), shown.find_column(row, match.end), kind))
+            left = self._viewport.left
+            for index in results.list_indices_on_row(self._screen_start + shown.row):
+                match = results.matches[index]
+                kind = "here" if index == results.current else "hit"
+                highlights.append((match.start - left, match.end - left, kind))
         if self._selected_range:
             first, last = sorted(self._selected_range)
             if first.line <= line <= last.line:
@@ -424,7 +473,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def visible_text(self) -> str:
         """The visible text, line by line as it is drawn."""
-        rows = [line.cells for line in self._viewport.lines]
+        rows = [line.cells[: self.outer_size.width] for line in self._viewport.lines]
         return "\n".join("".join(cell.data for cell in row).rstrip() for row in rows).rstrip("\n")
 
     # -- scrollback ----------------------------------------------------------------------------------------------------
@@ -434,7 +483,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.move_by_lines(-_BEYOND_HISTORY)
 
     def action_last(self) -> None:
-        """Scroll to the bottom."""
+        """Scroll to the bottom left."""
+        self._panned_columns = 0
         self._reset_scroll()
         self.repaint()
         self.post_message(self.Changed())
@@ -468,22 +518,9 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self._is_applying_scroll = False
 
     async def _scroll_by_lines(self, lines: int) -> None:
-        """Scroll by as many rows as fill `lines` lines, so that paging skips nothing where rows are wrapped."""
         if self._scroll_top is None and self._viewer is not None:
             await self._fetch_history(self._viewer)  # its size is not kept up to date while the view is at the bottom
-        top = self._top_row
-        direction = 1 if lines > 0 else -1
-        rows = abs(lines)
-        if rows <= self.size.height:
-            if lines < 0 and self._viewer is not None:
-                await self._fetch_history(self._viewer, top + lines)
-            while rows > 1 and self._count_lines_between(top, top + direction * rows) > abs(lines):
-                rows -= 1
-        await self._scroll_to_row(top + direction * rows)
-
-    def _count_lines_between(self, row_index: int, other_index: int) -> int:
-        start, stop = sorted((row_index - self._screen_start, other_index - self._screen_start))
-        return len(self.fit_screen_rows(range(start, stop)))
+        await self._scroll_to_row(self._top_row + lines)
 
     async def _scroll_to_row(self, row_index: int) -> None:
         """Scroll so that row `row_index` is at the top, limited to the range from the oldest row to the bottom."""
@@ -498,11 +535,11 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self.repaint()
         self.post_message(self.Changed())
 
-    async def _fetch_history(self, viewer: TerminalViewer, top: int | None = None) -> None:
-        """Update the scrollback's size, and fetch the uncached rows of the page at `top`, or of the one in view."""
+    async def _fetch_history(self, viewer: TerminalViewer) -> None:
+        """Update the scrollback's size, and fetch the uncached rows that are in view."""
         if self._is_scroll_outdated:
             await self._follow_reflow(viewer)
-        top = self._scroll_top if top is None else max(top, self._history_start)
+        top = self._scroll_top
         visible = range(0) if top is None else range(top, top + self.size.height)
         # If no row is missing, a request beyond the end fetches only the scrollback's size.
         missing = (row_index for row_index in visible if row_index not in self._history_cache)

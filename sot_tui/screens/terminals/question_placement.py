@@ -1,10 +1,10 @@
-"""Where the pane shows an agent's open question, and whether the terminal or the conversation stays above it.
+"""Where the pane or a tile shows an agent's open question, and whether the terminal or the conversation stays above it.
 
 A question reaches the dashboard in two ways. A *request* is reported by the agent's hook or server, or sent by mail.
 A *dialog* is detected on the screen of the agent's terminal. Often both stand for the same question.
 
 A question is never shown twice. The pane draws a request in place of the agent's own dialog, unless the user has
-entered the pane. Any other dialog is shown as the agent drew it, and rewrapped only if it does not fit.
+entered the pane. Any other dialog is shown as the agent drew it, or like a request if it does not fit.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from sot_tui.screens.answers.questions import question_from_request
 from sot_tui.screens.answers.rows import render_answer_hints_below_dialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.terminals.question import detect_dialog_on_screen
+from sot_tui.screens.terminals.viewport import is_row_blank
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from textual.widget import Widget
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
     from sot_tui.screens.answers.questions import AgentQuestion
     from sot_tui.screens.answers.view import AgentQuestionView
     from sot_tui.screens.conversation.view import ConversationView
@@ -73,6 +73,8 @@ class PaneState(NamedTuple):
     """Whether the user has moved the focus into the pane, to type or to read."""
     is_watched: bool
     """Whether the pane is in sight, and not hidden or covered by another screen."""
+    names_keys: bool = True
+    """Whether a note may name the list's keys. They do not work in a tile."""
 
 
 class _OpenQuestion(NamedTuple):
@@ -136,10 +138,10 @@ class QuestionPlacer:
             return max(len(dialog.rows) + len(footer), rewrapped_rows)
         # The question may be anywhere on the agent's screen, or in the note that stands below it or in its place.
         screen = self._terminal.current_snapshot
-        screen_lines = self._terminal.fit_screen_rows(range(screen.lines)) if screen else ()
-        note = _format_note_below_conversation(state.machine.fleet, state.entry, state.machine.now())
+        text_rows = sum(not is_row_blank(row) for row in screen.rows) if screen else 0
+        note = _format_note_below_conversation(state, state.entry)
         note_rows = note.get_height({}, state.width - 1) + _GAP_ROWS
-        return sum(not line.is_blank for line in screen_lines) + note_rows
+        return text_rows + note_rows
 
     def _arrange_views(self, state: PaneState) -> PlacedQuestion:
         fleet = state.machine.fleet
@@ -154,7 +156,7 @@ class QuestionPlacer:
             if request:
                 return self._show_request_below_conversation(state, request, other_request_count)
             self._conversation.display = True
-            self._question_view.show_note_instead_of_question(_format_note_below_conversation(fleet, state.entry, now))
+            self._question_view.show_note_instead_of_question(_format_note_below_conversation(state, state.entry))
             return PlacedQuestion()
 
         self._conversation.display = False
@@ -175,7 +177,8 @@ class QuestionPlacer:
         terminal.display = has_terminal
         terminal.hide_rows_starting_at(None)
         # The note names the dashboard's keys, which do nothing while keys are meant for the terminal.
-        if state.entry and has_screen and not (terminal.is_typing or terminal.is_input_held()):
+        are_keys_for_terminal = terminal.is_typing or terminal.is_input_held()
+        if state.entry and has_screen and state.names_keys and not are_keys_for_terminal:
             note = wording.format_note_below_terminal(fleet, state.entry, now)
         else:
             note = Content("")
@@ -236,9 +239,9 @@ class QuestionPlacer:
 
         terminal.display = True
         terminal.hide_rows_starting_at(dialog.rows.stop)
-        self._max_terminal_height = len(terminal.fit_screen_rows(range(dialog.rows.stop)))
+        self._max_terminal_height = dialog.rows.stop
         self._question_view.show_only_footer_rows(footer)
-        located = terminal.locate_screen_rows(dialog.rows)
+        located = terminal.locate_screen_rows(dialog.rows, dialog.columns)
         self.keys_by_row = {
             window_row: dialog.keys_by_row[row] for window_row, row in located.items() if row in dialog.keys_by_row
         }
@@ -270,12 +273,16 @@ class QuestionPlacer:
         return self._pane.region.contains_region(self._question_view.region)
 
 
-def _format_note_below_conversation(fleet: Fleet, entry: AgentListEntry, now: float) -> Content:
+def _format_note_below_conversation(state: PaneState, entry: AgentListEntry) -> Content:
     """Describe the state of an agent that has no request that the pane could show."""
+    fleet = state.machine.fleet
+    now = state.machine.now()
     if entry.state is State.BLOCKED:
         summary = show.make_sanitized_content(wording.format_agent_summary(fleet, entry, now), "$state-blocked")
         advice = show.make_sanitized_content(wording.explain_how_to_answer_question(entry, now), "$second")
-        return summary + "\n" + advice
+        return summary + "\n" + advice if state.names_keys else summary
+    if not state.names_keys:
+        return Content("")
     if entry.agent.row or entry.state is not State.ENDED:
         return wording.format_note_below_terminal(fleet, entry, now)
     return show.make_sanitized_content(wording.format_agent_state_and_summary(fleet, entry, now))

@@ -9,7 +9,7 @@ from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS, TerminalDispla
 from sot_tui.screens.terminals.search_matches import SearchResults, TerminalSearchMatch
 
 if TYPE_CHECKING:
-    from sot_tui.screens.terminals.wrapping import CellRow
+    from sot_tui.screens.terminals.viewport import CellRow
 
 
 class SearchableTerminalDisplay(TerminalDisplay):

@@ -8,25 +8,32 @@ from typing import TYPE_CHECKING
 from textual import on
 from textual.containers import Vertical
 from textual.content import Content
+from textual.message import Message
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
-from sot_tui.screens.answers import questions, rows
+from sot_tui.screens.answers.view import AgentQuestionView
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.conversation.view import ConversationView
 from sot_tui.screens.list import wording
+from sot_tui.screens.terminals.question_placement import PaneState, QuestionPlacer, ShownQuestionState
+from sot_tui.screens.terminals.sizing import TerminalSizer
 from sot_tui.screens.terminals.view import TerminalView
 
 if TYPE_CHECKING:
+    from textual.events import Click
+
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import DashboardState
 
 POLL_SECS = 0.5
 """All watched terminals are polled at the same instants, so that the grid is painted once for all of them."""
 _HEADING_CELLS = 40
+_MIN_WIDTH = 20
+"""A question is laid out for at least this many cells, even if the tile has no size yet."""
 
 
 class _TileTerminal(TerminalView, can_focus=False):
@@ -40,6 +47,12 @@ class _TileConversation(ConversationView, can_focus=False):
     ALLOW_SELECT = False
 
 
+class _TileQuestion(AgentQuestionView):
+    def on_click(self, event: Click) -> None:
+        """Answer nothing. A click in a tile types there, and an answer would go to the selected tile."""
+        event.prevent_default()
+
+
 class GridTile(Vertical):
     """Shows one agent. The frame is heavy if the tile is selected, and double while the user types in it."""
 
@@ -48,31 +61,43 @@ class GridTile(Vertical):
     GridTile.asks { border: round $state-blocked; }
     GridTile.here { border: heavy $primary; }
     GridTile.typing { border: double $primary; }
-    GridTile .question { height: auto; text-wrap: nowrap; }
+    GridTile #question { height: auto; display: none; }
     """
+
+    class QuestionChanged(Message):
+        """Posted when the tile shows another question, or more or less of it."""
 
     def __init__(self, dashboard: DashboardState) -> None:
         self.view: TerminalView = _TileTerminal(dashboard.local.client)
         self._conversation = _TileConversation()
-        self._question = show.SanitizedTextWidget(classes="question")
-        super().__init__(self.view, self._conversation, self._question, classes="tile")
+        self.request_view: AgentQuestionView = _TileQuestion(id="question")
+        super().__init__(self.view, self._conversation, self.request_view, classes="tile")
         self._dashboard = dashboard
+        self._sizer = TerminalSizer(self.view, dashboard, is_passed_by=False)
+        self._question_placer = QuestionPlacer(
+            self, self.view, self._conversation, self.request_view, lambda: self.size.height
+        )
+        self._entry: AgentListEntry | None = None
+        self.shown_question = ShownQuestionState()
+        self.question_shown_at = 0.0
+        """Monotonic time at which the shown question last changed."""
         self._title = Content("")
         self._note = ""
 
-    def show_agent(self, entry: AgentListEntry | None, size: tuple[int, int], *, is_selected: bool) -> None:
-        """Show an agent, or an empty frame. `size` is the room inside the frame."""
+    def on_mount(self) -> None:
+        """A change of the layout can hide or reveal part of a question."""
+        self.screen.screen_layout_refresh_signal.subscribe(self, lambda _: self._draw_question())
+
+    def show_agent(self, entry: AgentListEntry | None, *, is_selected: bool) -> None:
+        """Show an agent, or an empty frame."""
+        self._entry = entry
         machine = self._dashboard.get_machine(entry)
         row = entry.agent.row if entry else None
-        self.view.display = row is not None
-        self._conversation.display = row is None
         self.view.switch_to_agent_terminal(row, machine.client)
         is_growing = entry is not None and entry.state is State.WORKING
         transcript = None if row else transcript_for_agent(self._dashboard, entry)
         self._conversation.show_transcript(transcript, is_growing=is_growing)
-        question = self._render_question(entry, *size) if entry and not self.view.is_typing else Content("")
-        self._question.display = bool(question)
-        self._question.set_content(question)
+        self._draw_question()
         asks = entry is not None and entry.why is AttentionReason.BLOCKED
         self.update_classes({"asks": asks, "here": is_selected, "typing": self.view.is_typing})
         title = self._format_title(entry) if entry else Content("")
@@ -80,6 +105,11 @@ class GridTile(Vertical):
             self._title = title
             self.border_title = title
         self._draw_note()
+
+    def fit_terminal(self) -> None:
+        """Give the terminal the size of this tile, once the tile has one."""
+        if self.size.area:
+            self._sizer.fit(self._entry, (self.size.width, self.size.height))
 
     def _format_title(self, entry: AgentListEntry) -> Content:
         machine = self._dashboard.get_machine(entry)
@@ -89,26 +119,30 @@ class GridTile(Vertical):
         summary = wording.format_agent_summary(machine.fleet, entry, machine.now())
         return name + show.make_sanitized_content(summary, "$second")
 
-    def _render_question(self, entry: AgentListEntry, width: int, height: int) -> Content:
-        """Return the first lines of the question that an agent is waiting on.
-
-        The tile's own content is not enough: a terminal may show only the answer options, and a conversation may not
-        show the question at all.
-        """
-        if entry.state is not State.BLOCKED:
-            return Content("")
-        machine = self._dashboard.get_machine(entry)
-        now = machine.now()
-        asked = questions.find_reported_question(entry.agent, now) or questions.question_from_summary(
-            wording.format_agent_summary(machine.fleet, entry, now)
+    @on(AgentQuestionView.Scrolled)
+    def _draw_question(self) -> None:
+        if not self.is_attached or not self.view.is_attached:
+            return
+        entry = self._entry
+        state = PaneState(
+            machine=self._dashboard.get_machine(entry),
+            entry=entry,
+            width=max(_MIN_WIDTH, self.size.width),
+            shows_conversation=entry is not None and entry.agent.row is None,
+            is_entered=self.view.is_typing,
+            is_watched=True,
+            names_keys=False,
         )
-        text = rows.render_question_text(asked, width, tinted=not self.app.native_ansi_color)
-        shown = text[: max(1, height * 2 // 3 - 1)]
-        hidden = pluralize(len(text) - len(shown), "more line") if len(text) > len(shown) else ""
-        return Content("\n").join(row.content for row in (rows.render_divider_line(hidden, width, "$second"), *shown))
+        shown = self._question_placer.place_question(state).shown
+        if shown != self.shown_question:
+            self.shown_question = shown
+            self.question_shown_at = monotonic()
+            self.post_message(self.QuestionChanged())
 
     @on(TerminalView.Changed)
     def _handle_terminal_change(self, event: TerminalView.Changed) -> None:
+        if self._entry and self._entry.state is State.BLOCKED:
+            self._draw_question()
         self._draw_note()
         if not self.has_class("here"):
             event.stop()  # this comes with every frame, and the grid needs it only for the tile in use
@@ -117,16 +151,15 @@ class GridTile(Vertical):
     def _draw_note(self) -> None:
         """Say in the frame's lower edge that the keys go here, or what is out of sight."""
         view = self.view
+        is_cropped = view.display and (view.hides_columns or (view.hides_rows and not self.shown_question.question))
         if view.rows_scrolled_up:
             note = f"{pluralize(view.rows_scrolled_up, 'line')} back"
         elif view.is_typing:
-            note = "typing"
-        elif view.hides_top_of_screen and self.has_class("here"):
-            note = f"more above: {key_label_for('zoom', KeyContext.WALL)} zooms"
-        elif view.hides_top_of_screen:
-            note = "scroll for more ↑"
+            note = "typing · cropped" if is_cropped else "typing"
+        elif is_cropped and self.has_class("here"):
+            note = f"cropped: {key_label_for('zoom', KeyContext.WALL)} zooms"
         else:
-            note = ""
+            note = "cropped" if is_cropped else ""
         if note != self._note:
             self._note = note
             self.border_subtitle = Content(note)

@@ -6,7 +6,6 @@ ended or shows a dialog, the keys are *held*: they reach neither the terminal no
 
 from __future__ import annotations
 
-import os
 from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
@@ -43,6 +42,7 @@ class TerminalVisit(NamedTuple):
     full_screen: bool = False
     pair: tuple[str, ...] = ()
     """The agent and its shell, if the two were side by side."""
+    in_grid: bool = False
 
 
 class TypingPlace(NamedTuple):
@@ -84,16 +84,22 @@ class TypingSession:
         self._is_mid_sentence = False
         self._began_at = 0.0
         self._was_done = True
+        self.interrupted_at = 0.0
+        """When a jump to the next need took the user out of a terminal. 0 once they are back, or mean to stay out."""
+
+    @property
+    def is_interrupted(self) -> bool:
+        return self.interrupted_at > 0
+
+    def end_interruption(self) -> None:
+        if self.is_interrupted:
+            self.interrupted_at = 0.0
+            self._dashboard.clear_status_message()
 
     @property
     def has_keyboard(self) -> bool:
         """Whether keys are meant for a terminal."""
         return self.place is not None and self.place.screen.is_active
-
-    @property
-    def window_name(self) -> str:
-        """How a terminal knows this window as the one that set its size."""
-        return f"{self._machine_state.fleet.operator or 'a dashboard'} (window {os.getpid()})"
 
     @property
     def _entry(self) -> AgentListEntry | None:
@@ -104,6 +110,7 @@ class TypingSession:
         if self.place and self.place.view is not place.view:
             self.end()
         self._record_visit(visit)
+        self.end_interruption()
         self.place = place
         self._has_switched = is_switch
         self._is_mid_sentence = False
@@ -135,7 +142,8 @@ class TypingSession:
 
         If there is none, say so, and ignore the keys that were meant for it.
         """
-        visit = self._earlier_visits[0] if is_at_last and self._earlier_visits else self.visit
+        goes_further_back = is_at_last and bool(self._earlier_visits) and not self.is_interrupted
+        visit = self._earlier_visits[0] if goes_further_back else self.visit
         if not visit.agent:
             self._machine_state.show_error("You have not typed in a terminal yet")
             self.ignore_keys_until_typing_stops()
@@ -269,6 +277,15 @@ class TypingSession:
         if requests:
             return any(request.channel != MAIL for request in requests)
         return entry.agent.status(now).fact != "question"
+
+    def build_interruption_hints(self, context: KeyContext) -> list[tuple[Content, str]]:
+        """Return the keys that work, besides the answers, after a jump to the next need."""
+        labels = {"previous_terminal": "back to typing", "open": "type here", "back": "other keys"}
+        hints = [
+            (format_key_hint(key_label_for(name, context), label), f"screen.act('{name}')")
+            for name, label in labels.items()
+        ]
+        return [part for hint in hints for part in (hint, GAP)]
 
     def build_key_hints(self, destination: str, context: KeyContext | None) -> list[tuple[Content, str]]:
         """Return the key line. `context` has the key for the previous terminal after leaving for `destination`."""

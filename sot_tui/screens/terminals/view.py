@@ -1,4 +1,4 @@
-"""User input to an agent's terminal: keys, pastes, the mouse, the cursor, and resizing while typing.
+"""User input to an agent's terminal: keys, pastes, the mouse, the cursor, and requests to resize it.
 
 Input is sent to the agent in order, as structured values. There is no local echo.
 """
@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -20,8 +21,7 @@ from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
 from sot_tui.screens.internals.widgets import is_paint_pending, paint_now
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS
-from sot_tui.screens.terminals.viewport import CellPosition
-from sot_tui.screens.terminals.wrapping import BEYOND_ROW
+from sot_tui.screens.terminals.viewport import BEYOND_ROW, CellPosition
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,6 +36,8 @@ _BUTTONS = {1: "left", 2: "middle", 3: "right"}
 _SHOW = "\x1b[?25h"
 _HIDE = "\x1b[?25l\x1b[0 q"
 WHEEL_LINES = 3
+_TYPING_SECS = 2.5
+"""For this long after a key, somebody counts as typing in a terminal."""
 _SENDING: set[asyncio.Task[None]] = set()
 """Keeps the tasks that send input alive, since the event loop refers to them only weakly."""
 
@@ -47,6 +49,11 @@ class _ResizeRequest(NamedTuple):
 
 
 _Pending = deque[KeyPress | MouseInput | str | _ResizeRequest]
+
+
+def _limit_narrowing(columns: int, snapshot: TerminalSnapshot) -> int:
+    """A shell that an old release started keeps its width, since narrowing would cut its lines."""
+    return columns if snapshot.reflows else max(columns, snapshot.screen.columns)
 
 
 class TerminalView(AutoConnectingTerminalView):
@@ -213,7 +220,26 @@ class TerminalView(AutoConnectingTerminalView):
             self._cursor_state = None
             write_to_terminal(self.app, _HIDE)
 
-    def queue_resize_to_dashboard_size(self, size: tuple[int, int], owner: str) -> None:
+    def resize_for_watching(self, size: tuple[int, int], owner: str, idle_secs: float | None) -> None:
+        """Ask for the terminal to have `size`. If it keeps another, it is shown cropped."""
+        if self._viewer is not None:
+            self.run_worker(self._resize_watched(self._viewer, size, owner, idle_secs), exit_on_error=False)
+
+    async def _resize_watched(
+        self, viewer: TerminalViewer, size: tuple[int, int], owner: str, idle_secs: float | None
+    ) -> None:
+        with suppress(SotError):  # a closed terminal is reported elsewhere
+            snapshot = await viewer.fetch_screen_snapshot()
+            # A terminal of an old release does not refuse a watcher itself.
+            was_just_typed_in = snapshot.person_s is not None and snapshot.person_s < _TYPING_SECS
+            if self._is_typing or (snapshot.has_focus is None and was_just_typed_in):
+                return
+            columns, lines = size
+            if self._is_shell:
+                columns = _limit_narrowing(columns, snapshot)
+            await viewer.resize_if_last_used(columns, lines, owner, idle_secs)
+
+    def resize_for_typing(self, size: tuple[int, int], owner: str) -> None:
         """Queue a request to resize the agent's terminal to `size`. It is sent ahead of any keys typed later."""
         request = _ResizeRequest(*size, owner)
         if request != self._claimed:
@@ -286,13 +312,15 @@ class TerminalView(AutoConnectingTerminalView):
         return await viewer.send_keys(pressed)
 
     async def _resize_without_loss(self, viewer: TerminalViewer, request: _ResizeRequest) -> str:
-        """Resize the terminal. A shell that an old release started keeps its width, since narrowing would cut it."""
         columns = request.columns
-        if self.row and not self.row.is_agent:  # an agent draws its text again
-            snapshot = self.snapshot or await viewer.fetch_screen_snapshot()
-            if not snapshot.reflows:
-                columns = max(columns, snapshot.screen.columns)
+        if self._is_shell:
+            columns = _limit_narrowing(columns, self.snapshot or await viewer.fetch_screen_snapshot())
         return await viewer.resize(columns, request.lines, request.owner)
+
+    @property
+    def _is_shell(self) -> bool:
+        """Whether the terminal has no agent, which would draw its text again after a resize."""
+        return self.row is not None and not self.row.is_agent
 
     # -- the mouse ---------------------------------------------------------------------------------------------------
 
@@ -307,10 +335,10 @@ class TerminalView(AutoConnectingTerminalView):
         """Send a mouse event to the agent, unless it is outside the agent's screen. Return whether it was sent."""
         screen = self._screen
         shown = self._viewport.get_line(event.y)
-        if screen is None or shown is None or not 0 <= event.x < screen.columns:
+        column = self._viewport.left + event.x
+        if screen is None or shown is None or not 0 <= column < screen.columns:
             return False
-        line, column = shown.find_terminal_cell(event.x)
-        self.send_input(MouseInput(kind, column, line, button, event.ctrl, event.meta, event.shift))
+        self.send_input(MouseInput(kind, column, shown.row, button, event.ctrl, event.meta, event.shift))
         return True
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
@@ -379,7 +407,7 @@ class TerminalView(AutoConnectingTerminalView):
     def on_click(self, event: events.Click) -> None:
         """Select and copy the word under a double click, unless the agent takes the mouse."""
         shown = self._viewport.get_line(event.y)
-        # A first click that began the typing has moved the text away from under the pointer.
+        # A first click that began the typing may have moved the text away from under the pointer.
         has_just_begun = event.time - self._typing_since < self.app.CLICK_CHAIN_TIME_THRESHOLD
         if (event.button, event.chain) != (1, 2) or shown is None or has_just_begun or self._agent_wants_mouse():
             return
@@ -421,9 +449,9 @@ class TerminalView(AutoConnectingTerminalView):
     @property
     def unwrapped_text(self) -> str:
         """The visible text, with wrapped lines joined as the program wrote them."""
-        return self._get_text_between_cells(
-            CellPosition(0, 0), CellPosition(max(0, self.size.height - 1), BEYOND_ROW)
-        ).rstrip("\n")
+        first = CellPosition(0, -self._viewport.left)
+        last = CellPosition(max(0, self.size.height - 1), BEYOND_ROW)
+        return self._get_text_between_cells(first, last).rstrip("\n")
 
     def _get_text_between_cells(self, begin: CellPosition, end: CellPosition) -> str:
         """Return the text between two cells. A line that was wrapped is joined, keeping its spaces."""
@@ -431,8 +459,10 @@ class TerminalView(AutoConnectingTerminalView):
         if begin.line >= len(lines):
             return ""
         end = min(end, CellPosition(len(lines) - 1, BEYOND_ROW))
-        first_row, first_column = lines[begin.line].find_terminal_cell(begin.column)
-        last_row, last_column = lines[end.line].find_terminal_cell(end.column)
+        first_row = lines[begin.line].row
+        last_row = lines[end.line].row
+        first_column = self._viewport.left + begin.column
+        last_column = self._viewport.left + end.column
         parts = []
         for number in range(first_row, last_row + 1):
             row, wrapped_cells = self._get_row(number)

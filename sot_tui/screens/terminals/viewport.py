@@ -1,19 +1,34 @@
 """Decides which part of a terminal each line of its widget shows. No I/O.
 
-Rows are numbered from the top of the terminal's screen, so those of the scrollback are negative.
+A row is shown as its program drew it. A widget that is smaller than its terminal crops it. Rows are numbered from the
+top of the terminal's screen, so those of the scrollback are negative.
 """
 
 from __future__ import annotations
 
+from itertools import groupby
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.screens.terminals.wrapping import ShownLine, TerminalRow, drop_blank_lines, is_row_blank, wrap_rows
+from sot_tui.wake.cells import Cell
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.wake.terminal import ScreenSnapshot
+
+CellRow = tuple[Cell, ...]
+BEYOND_ROW = 1 << 16
+"""More columns than any row has."""
+_MIN_GAP_ROWS = 3
+"""Fewer blank rows than this are part of the text, as between two functions."""
+
+
+class TerminalRow(NamedTuple):
+    """A row of a terminal, and how many of its cells hold text that the terminal wrapped onto the next row."""
+
+    cells: CellRow
+    wrapped: int = 0
 
 
 class CellPosition(NamedTuple):
@@ -23,76 +38,79 @@ class CellPosition(NamedTuple):
     column: int
 
 
+class ShownLine(NamedTuple):
+    """The cells that one line of the widget shows, and the number of their row."""
+
+    cells: CellRow
+    row: int
+
+
 class Viewport(NamedTuple):
-    """The lines that are in view, and those for which there is no room."""
+    """The part of a terminal that is in view."""
 
     lines: Sequence[ShownLine] = ()
-    above: Sequence[ShownLine] = ()
-    below: Sequence[ShownLine] = ()
+    top: int = 0
+    """The first row that is not cropped."""
+    left: int = 0
+    """The first column that is not cropped."""
 
     @property
     def whole_rows(self) -> range:
-        """The rows of which nothing is hidden."""
-        if not self.lines:
-            return range(0)
-        start = self.above[-1].terminal_rows.stop if self.above else self.lines[0].terminal_rows.start
-        stop = self.below[0].terminal_rows.start if self.below else self.lines[-1].terminal_rows.stop
-        return range(start, stop)
+        """The rows that are cropped neither above nor below."""
+        return range(self.top, self.lines[-1].row + 1) if self.lines else range(0)
 
     def get_line(self, line: int) -> ShownLine | None:
         return self.lines[line] if 0 <= line < len(self.lines) else None
 
     def locate_cell(self, row: int, column: int) -> CellPosition | None:
-        """Return where a cell of the terminal is shown, or None if it is out of view."""
-        for number in reversed(range(len(self.lines))):
-            line = self.lines[number]
-            if line.base_row <= row and line.find_terminal_cell(0) <= (row, column):
-                return CellPosition(number, line.find_column(row, column)) if row in line.terminal_rows else None
-        return None
+        """Return where a cell of the terminal is shown, or None if its row is out of view."""
+        line = next((number for number, shown in enumerate(self.lines) if shown.row == row), None)
+        return None if line is None else CellPosition(line, column - self.left)
+
+    def pan_to_column(self, column: int, width: int) -> Viewport:
+        """Return the same rows, moved to the left just enough to show a column in a widget of this width."""
+        left = column + 1 - width
+        if left <= 0:
+            return self
+        return Viewport([ShownLine(line.cells[left:], line.row) for line in self.lines], self.top, left)
 
 
 def get_screen_row(screen: ScreenSnapshot, row: int) -> TerminalRow:
     return TerminalRow(screen.rows[row], screen.wrapped[row] if row < len(screen.wrapped) else 0)
 
 
-def fit_rows(rows: Sequence[TerminalRow], first_row: int, columns: int, width: int) -> list[ShownLine]:
-    """Return the lines for rows that have `columns` cells. A width of 0 means that the widget has no size yet."""
-    if 0 < width < columns:
-        return wrap_rows(rows, first_row, width)
-    return _list_unwrapped(rows, first_row)
+def is_row_blank(cells: CellRow) -> bool:
+    """Return whether a row has neither text nor a background colour."""
+    # `groupby` yields a run of equal cells only once, so a blank row is checked quickly.
+    return not any(cell.data.strip() or cell.bg != "default" for cell, _ in groupby(cells))
 
 
-def _list_unwrapped(rows: Sequence[TerminalRow], first_row: int) -> list[ShownLine]:
-    return [ShownLine(row.cells, number) for number, row in enumerate(rows, first_row)]
-
-
-def view_end_of_screen(screen: ScreenSnapshot, width: int, height: int, end_row: int | None) -> Viewport:
+def view_screen(screen: ScreenSnapshot, height: int, end_row: int | None, *, follows_cursor: bool) -> Viewport:
     """Show the screen's rows before `end_row`. If they do not fit, show the last ones, where agents write."""
+    lines = [ShownLine(cells, row) for row, cells in enumerate(screen.rows[:end_row])]
+    if len(lines) <= height:
+        return Viewport(lines)
     if end_row is None:
-        if screen.columns <= width and screen.lines <= height:
-            return Viewport([ShownLine(cells, row) for row, cells in enumerate(screen.rows)])
-        end_row = _find_last_used_row(screen) + 1
-    rows = [get_screen_row(screen, row) for row in range(min(end_row, screen.lines))]
-    start = _find_first_row_in_reach(rows, height)
-    lines = _list_unwrapped(rows[:start], 0) + fit_rows(rows[start:], start, screen.columns, width)
-    if len(lines) > height:
-        lines = drop_blank_lines(lines, len(lines) - height)
-    hidden = max(0, len(lines) - height)
-    return Viewport(lines[hidden:], above=lines[:hidden])
+        lines = lines[: max(height, _find_last_used_row(screen) + 1)]
+    if follows_cursor:
+        top = min(len(lines) - height, screen.cursor_y)
+        return Viewport(lines[top : top + height], top)
+    lines = _shorten_widest_gap(lines, len(lines) - height)
+    hidden = len(lines) - height
+    return Viewport(lines[hidden:], top=lines[hidden - 1].row + 1 if hidden else 0)
 
 
-def _find_first_row_in_reach(rows: Sequence[TerminalRow], height: int) -> int:
-    """Return the row from which there is enough text to fill `height` lines. Those above it need not be wrapped."""
-    if len(rows) <= height:
-        return 0
-    filled = 0
-    for number in reversed(range(1, len(rows))):
-        begins_line = not rows[number - 1].wrapped
-        if begins_line and not is_row_blank(rows[number].cells):
-            filled += 1
-            if filled >= height:
-                return number
-    return 0
+def _shorten_widest_gap(lines: list[ShownLine], count: int) -> list[ShownLine]:
+    """Leave out up to `count` lines of the longest run of blank ones.
+
+    A full-screen agent has its text at the top and its input box at the bottom, and both should stay in sight.
+    """
+    runs = groupby(lines, lambda line: is_row_blank(line.cells))
+    gap = max((list(run) for is_blank, run in runs if is_blank), key=len, default=[])
+    if len(gap) < _MIN_GAP_ROWS:
+        return lines
+    start = gap[0].row
+    return lines[:start] + lines[start + min(count, len(gap) - 1) :]
 
 
 def _find_last_used_row(screen: ScreenSnapshot) -> int:

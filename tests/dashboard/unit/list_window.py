@@ -85,7 +85,7 @@ class Screen:
 
 
 class Window:
-    """A dashboard that lists a scene's agents. `typed` and `sizes` record what reaches the terminal in its pane."""
+    """A dashboard that lists a scene's agents. `typed` records what reaches the terminal in its pane."""
 
     def __init__(self, scene, selected="", **machines):
         self.scene = Scene(scene) if isinstance(scene, dict) else scene
@@ -94,13 +94,11 @@ class Window:
             self.state.dashboard.add_machine(name, client)
         self.screen = Screen(self.state)
         self.typed = []
-        self.sizes = []
         self.is_typing = False
         self.in_use = None
         self.view = _View(id="view", is_typing=False, is_opening=False, is_sending_input=False, is_live=True)
         self.view.retry_connection = self.view.action_last = ignore
         self.view.send_input = self.typed.append
-        self.view.queue_resize_to_dashboard_size = lambda size, _owner: self.sizes.append(size)
         self.pane = SimpleNamespace(
             view=self.view,
             display=True,
@@ -121,10 +119,7 @@ class Window:
             pane=self.pane,
             full_screen=False,
             prompt_bar=SimpleNamespace(forward_action_to_prompt_box=ignore),
-            list_and_pane_layout=SimpleNamespace(has_reading_room=True),
-            get_typing_size=lambda: (80, 24),
             is_typing=False,
-            rail=SimpleNamespace(forget_places=ignore),
         )
         self.selection = selection.AgentSelection(self.state, on_move=self._show_selection, in_use=lambda: self.in_use)
         self.selection.filter = SimpleNamespace(text="", display=False)

@@ -14,6 +14,7 @@ from sot_tui.screens import actions, app as app_module, key_queue
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.mail.drafts import Draft
+from sot_tui.screens.terminals.typing_session import TerminalVisit
 from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.terminals.wall import TerminalGridScreen
 from tests.answers.request_scene import core
@@ -210,7 +211,7 @@ async def test_grid_and_event_log_draw_no_escape_and_say_what_they_leave_out(mon
     async with open_scene(scene, (50, 14)) as opened:
         state = opened.app.machine_state
         state.dashboard.marked.add(opened.id_of("docs-box"))
-        await opened.app.push_screen(TerminalGridScreen(state, opened.nav.terminal, "", ()))
+        await opened.app.push_screen(TerminalGridScreen(state, opened.nav.terminal, TerminalVisit("")))
         await opened.until(lambda: state.dashboard.last_outcome and "docs" in state.dashboard.last_outcome.message)
         tile = opened.app.screen.query_one(".asks")
         assert (tile.border_title.count("␛"), "\x1b" in tile.border_title) == (2, False)

@@ -53,12 +53,12 @@ def remove(window, name):
         lambda w: setattr(w.state, "outage", OUTAGE),
     ],
 )
-async def test_terminal_that_takes_no_input_is_only_read_and_never_resized(window, prepare):
+async def test_terminal_that_takes_no_input_is_only_read(window, prepare):
     prepare(window)
     window.focus.enter_terminal()
     press(window, KEY, 1000)
     window.focus.sync_focus_with_terminal_pane()
-    assert not window.typed + window.sizes
+    assert not window.typed
 
 
 async def test_typing_for_a_vanished_agent_reaches_neither_its_neighbour_nor_the_list(window):
@@ -106,7 +106,7 @@ async def test_turn_that_ends_in_an_unwatched_terminal_stays_unseen(window, is_a
 async def test_grid_enters_no_other_terminal_if_the_picked_agent_is_gone(window):
     picked = window.entry("web").identity
     remove(window, "web")
-    window.focus.enter_from_grid(picked, [], full_screen=False)
+    window.focus.enter_from_grid(picked, full_screen=False)
     assert not window.focus.is_typing_into_agent
 
 

@@ -21,6 +21,7 @@ class FakeViewer:
 
     has_ended = False
     has_focus = False
+    is_used_elsewhere = False
     close_reason = ""
 
     def __init__(
@@ -34,6 +35,9 @@ class FakeViewer:
         self._steady = steady
         """Whether to ignore resizes, like an agent that has not redrawn yet."""
         self.typed: list[object] = []
+        self.asked_by_watcher: list[tuple[int, int, float | None]] = []
+        self.resizes: list[tuple[int, int]] = []
+        """The sizes that the program was told of."""
         self._changed: list[Callable[[], None]] = []
         self.copy: Callable[[str], None] = lambda _: None
 
@@ -80,9 +84,17 @@ class FakeViewer:
     async def resize(self, columns: int, lines: int, who: str = "") -> str:
         if not self._steady:
             self.sized_by = who
+            screen = self.terminal.snapshot(0.0)
+            if (columns, lines) != (screen.columns, screen.lines):
+                self.resizes.append((columns, lines))
             self.terminal.resize(columns, lines)
             self.change()
         return ""
+
+    async def resize_if_last_used(self, columns: int, lines: int, who: str, idle_secs: float | None) -> None:
+        self.asked_by_watcher.append((columns, lines, idle_secs))
+        if not self.is_used_elsewhere:
+            await self.resize(columns, lines, who)
 
     async def close(self) -> None:
         """Do nothing, because there is no connection."""

@@ -1,4 +1,4 @@
-"""Typing beside the rail and in the grid: keys reach the terminal that the user chose, or nothing at all."""
+"""Typing beside the list and in the grid: keys reach the terminal that the user chose, or nothing at all."""
 
 import asyncio
 
@@ -26,7 +26,7 @@ def size_of(one, name):
     return screen.columns, screen.lines
 
 
-def read_rail(one):
+def read_list(one):
     return [line.partition("│")[0].strip() for line in one.screen_text().split("\n")[1:-2]]
 
 
@@ -51,34 +51,32 @@ async def test_key_returns_to_the_last_terminal_after_a_question_elsewhere():
         assert [typed(one, name) for name in THREE] == ["", "ab", ""]
 
 
-async def test_click_in_the_rail_clears_finished_and_the_keys_right_behind_it_go_there():
+async def test_click_in_the_list_clears_finished_and_the_keys_right_behind_it_go_there():
     async with open_scene(Slow({"api": "+ Done", "web": "o"})) as one:
         await type_to(one, "web")
-        await burst(one, "a\x1b[<0;5;2M\x1b[<0;5;2mquit")
+        await burst(one, "a\x1b[<0;5;3M\x1b[<0;5;3mquit")
         await one.until(lambda: typed(one, "api") == "quit")
         assert typed(one, "web") == "a"
         assert len(one.engine.commands_of_type(MarkTurnSeen)) == 1
 
 
-async def test_rail_keeps_its_rows_and_shows_a_new_need():
-    async with open_scene(THREE) as one:
-        await type_to(one, "web")
-        one.engine.put("zoo", "? make")
-        one.engine.put("new", "? make")
-        await one.until(lambda: read_rail(one)[:4] == ["○ api", "▌○ web", "◆ zoo", "◆ new"])
-
-
-async def test_rail_names_a_need_that_is_out_of_sight():
+async def test_list_shows_a_new_need_while_the_user_types_and_a_click_goes_there():
     async with open_scene({f"a{number:02}": "o" for number in range(60)}) as one:
         await press(one, "enter")
         one.engine.put("a59", "+ Done")
-        await one.until(lambda: "✓ a59" in read_rail(one))
-        await click_words(one, "✓ a59")
+        await one.until(lambda: "a59" in read_list(one)[1])
+        await click_words(one, "a59")
         await press(one, "x")
         assert typed(one, "a59") == "x"
 
 
-@pytest.mark.parametrize("way", ["rail", "previous", "grid"])
+async def test_wheel_over_the_list_does_not_take_the_keys_from_the_terminal():
+    async with open_scene(THREE) as one:
+        await burst(one, "\ra\x1b[<65;5;3Mb")
+        assert typed(one, "api") == "ab"
+
+
+@pytest.mark.parametrize("way", ["list", "previous", "grid"])
 @pytest.mark.parametrize("is_reported", [True, False])
 async def test_sentences_do_not_answer_a_dialog_that_the_user_has_switched_to(way, is_reported):
     async with open_scene(THREE) as one:
@@ -86,15 +84,17 @@ async def test_sentences_do_not_answer_a_dialog_that_the_user_has_switched_to(wa
         if is_reported:
             one.engine.put("api", "? make")
         else:
-            one.engine.viewers["api"].terminal.feed(
-                f"\n{permission_dialog('make', 94)}".replace("\n", "\r\n").encode(), 0
-            )
+            await one.until(lambda: way != "grid" or size_of(one, "api") == (58, 35))
+            dialog = permission_dialog("make", size_of(one, "api")[0])
+            one.engine.viewers["api"].terminal.feed(f"\n{dialog}".replace("\n", "\r\n").encode(), 0)
             one.engine.viewers["api"].change()
         await press(one)
         if way == "previous":
             await press(one, "f12", "minus")
-        else:
+        elif way == "grid":
             await one.pilot.click(offset=(5, 1))
+        else:
+            await click_words(one, " api ")
         await burst(one, "1 quick fix\r2 more")
         assert "Enter twice unlocks" in one.widget_text("#keys")
         await press(one, "enter")
@@ -121,20 +121,14 @@ async def test_keys_for_an_ended_agent_are_no_commands_until_the_user_leaves(is_
         assert typed(one, "web") == "z"
 
 
-async def test_grid_types_in_place_resizes_only_that_tile_and_gives_the_room_back():
+async def test_grid_types_in_place():
     async with open_scene(THREE) as one:
         await burst(one, "w\rq")
         grid = one.app.screen
-        await one.until(lambda: size_of(one, "api") == grid.selected_tile.view.size)
         await click_words(one, "web says")
         await burst(one, f"w{F12}-x{BRACKET}{BRACKET}")
         assert [typed(one, name) for name in THREE] == ["qx^]", "w", ""]
         assert one.app.screen is grid
-        assert size_of(one, "zoo") == (80, 24)
-        await one.engine.viewers["web"].resize(100, 30, "another window")
-        await press(one, "f12", "escape")
-        await one.until(lambda: size_of(one, "api") == (60, 36))
-        assert size_of(one, "web") == (100, 30)
 
 
 async def test_grid_has_the_selected_agent_and_marked_ones_get_the_same_tiles_each_time():
@@ -171,7 +165,7 @@ async def test_zoom_from_the_grid_keeps_the_full_size_and_returns():
         await one.app.workers.wait_for_complete()
         assert (typed(one, "api"), size_of(one, "api")) == ("a", (120, 36))
         await press(one, "f12")
-        assert len(one.app.screen.shown) == 3
+        assert one.app.screen.shown == ["row:api", "row:web"]
 
 
 async def test_shell_opens_beside_its_agent_and_two_keys_change_sides():
@@ -200,54 +194,10 @@ async def test_slow_terminal_gets_its_keys_after_its_tile_has_closed():
         await one.until(lambda: typed(one, "api") == "go")
 
 
-def wide_scene(text):
-    scene = Scene({"api": "o", "web": "o"})
-    scene.viewers["api"] = terminal(text, (120, 36))
-    return scene
-
-
-@pytest.mark.parametrize("keys", ["", "w"])
-async def test_wide_terminal_is_wrapped_and_says_what_is_out_of_sight(keys):
-    async with open_scene(wide_scene(f"{'word ' * 20}port 18771\n" * 30)) as one:
-        await press(one, *keys)
-        await one.until(lambda: "port 18771" in one.screen_text() and "more above" in one.screen_text())
-        assert size_of(one, "api") == (120, 36)
-
-
-async def test_paging_searching_and_copying_miss_nothing_in_wrapped_rows():
-    rows = [f"start{number} {'word ' * 18}end{number}" for number in range(100)]
-    async with open_scene(wide_scene("\n".join(rows))) as one:
-        view = one.nav.pane.view
-        await press(one, "v")
-        for key in ("pageup", "pagedown"):
-            seen = set(view.visible_text.split())
-            for _ in range(7):
-                await press(one, key)
-                seen.update(view.visible_text.split())
-            assert seen == set(" ".join(rows).split())
-        await view.search("end42")
-        assert rows[42] in view.unwrapped_text
-
-
-async def test_shell_of_an_old_release_is_wrapped_and_not_narrowed():
-    scene = wide_scene(f"{'word ' * 20}port 18771")
-    scene.make_peers("api")
-    viewer = scene.viewers["api"]
-    fetch = viewer.fetch_screen_snapshot
-
-    async def fetch_as_released():
-        return (await fetch())._replace(reflows=False)
-
-    viewer.fetch_screen_snapshot = fetch_as_released
-    async with open_scene(scene) as one:
-        await type_to(one, "api")
-        await press(one, "x")
-        assert (typed(one, "api"), size_of(one, "api")) == ("x", (120, 36))
-        assert "port 18771" in one.screen_text()
-
-
 async def test_double_click_copies_a_word():
-    async with open_scene(wide_scene("see src/shop.py:12 now")) as one:
+    scene = Scene({"api": "o"})
+    scene.viewers["api"] = terminal("see src/shop.py:12 now")
+    async with open_scene(scene) as one:
         await press(one, "enter")
         one.nav.pane.view._typing_since = 0
         await one.pilot.click(one.nav.pane.view, offset=(8, 0), times=2)

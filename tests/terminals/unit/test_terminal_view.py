@@ -97,8 +97,9 @@ async def test_watched_terminal_gets_no_input_and_cannot_copy(monkeypatch):
         viewer.copy("in the background")
         await pilot.pause()
         assert (viewer.typed, app.copied) == ([], ["while typing"])
-        located = [bool(view.locate_screen_rows(rows)) for rows in (range(4, 12), range(3, 12), range(4, 13))]
+        located = [bool(view.locate_screen_rows(rows, 30)) for rows in (range(4, 12), range(3, 12), range(4, 13))]
         assert located == [True, False, False]
+        assert not view.locate_screen_rows(range(4, 12), 41)
 
 
 async def test_input_reaches_its_own_terminal_in_order_after_the_view_switches_machines(monkeypatch):
@@ -133,7 +134,7 @@ async def test_failed_paste_is_reported_and_the_enter_after_it_is_dropped(monkey
             app.view.send_input(item)
         await pilot.pause()
         assert (viewer.typed, app.refusals) == ([], ["it is too long", "the connection is lost"])
-        app.view.queue_resize_to_dashboard_size((40, 8), "this window")
+        app.view.resize_for_typing((40, 8), "this window")
         await pilot.pause()
         viewer.sized_by = "another window"
         viewer.terminal.resize(30, 12)

@@ -304,6 +304,14 @@ class CapsuleClient:
         """Resize the terminal. Return an error message, or "" on success."""
         return await self._send_command("resize", cols=columns, lines=lines, who=who)
 
+    async def resize_if_last_used(self, columns: int, lines: int, who: str, idle_secs: float | None) -> None:
+        """Resize a watched terminal, unless another window has had a key since or types in it.
+
+        `idle_secs` is the time since this window's last key, if it has had one. Older capsules check nothing.
+        """
+        idle_ms = None if idle_secs is None else round(idle_secs * 1000)
+        await self._send_command("resize", cols=columns, lines=lines, who=who, watching=True, idle_ms=idle_ms)
+
     async def set_colours(self, colours: DefaultColours) -> None:
         """Set the colours that the terminal reports. An older capsule refuses, and goes on reporting dark ones."""
         await self._send_command("colours", **colours._asdict())

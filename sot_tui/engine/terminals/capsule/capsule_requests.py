@@ -15,6 +15,7 @@ from sot_tui.agents.terminal_status import NO_TERMINAL_STATUS
 from sot_tui.base import processes
 from sot_tui.engine.terminals.capsule import capsule_protocol, keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
+from sot_tui.engine.terminals.capsule.windows import TerminalWindows, WindowUse
 from sot_tui.engine.terminals.last_screen import encode_screen_metadata
 from sot_tui.wake.default_colours import THEME_UPDATES, DefaultColours
 
@@ -79,8 +80,7 @@ class CapsuleRequestHandler:
         self._pasting: _PasteInProgress | None = None
         self._pending_paste_end = b""
         """The end marker of an abandoned paste, sent before any further input."""
-        self._focused: set[CapsuleClientConnection] = set()
-        """The connections of the windows in which this terminal has focus. Some may have closed."""
+        self._windows = TerminalWindows()
         self._ops: dict[str, Op] = {
             "hello": self._handle_hello,
             "status": self._handle_status,
@@ -225,9 +225,7 @@ class CapsuleRequestHandler:
         yield {}
 
     def _handle_focus(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
-        self._focused = {other for other in self._focused if other.is_connected and other is not viewer}
-        if message.get("has_focus") is True:
-            self._focused.add(viewer)
+        self._windows.record_focus(viewer, has_focus=message.get("has_focus") is True)
         yield {}
 
     # -- screen --------------------------------------------------------------------------------------------------------
@@ -251,7 +249,7 @@ class CapsuleRequestHandler:
             "inputs": run.inputs,
             "person_s": run.seconds_since_user_input,
             "quiet_s": run.seconds_without_output,
-            "has_focus": any(other.is_connected for other in self._focused),
+            "has_focus": self._windows.has_focus,
             "signs": run.foreground.signs,
         }
         yield from _split_response_into_messages(response, run.emulation.list_rows_changed_since(screen, since))
@@ -397,11 +395,24 @@ class CapsuleRequestHandler:
             raise CapsuleRequestRefused("input_refused", message, accepted=False, queued=len(run.child.pending_input))
         return {"accepted": True, "queued": len(run.child.pending_input)}
 
-    def _handle_resize(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
+    def _handle_resize(self, viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         columns = capsule_protocol.get_int(message, "cols", *capsule_protocol.COLUMNS)
         lines = capsule_protocol.get_int(message, "lines", *capsule_protocol.LINES)
-        self._run.resize(columns, lines, capsule_protocol.get_string(message, "who", "")[:_REASON_LIMIT])
+        name = capsule_protocol.get_string(message, "who", "")[:_REASON_LIMIT]
+        use = WindowUse(viewer, name, key_at=self._run.clock.monotonic())
+        if message.get("watching") is True:
+            use = use._replace(key_at=self._read_time_of_last_key(message))
+            if not self._windows.may_watcher_resize(use):
+                raise CapsuleRequestRefused("in_use", "another window has it")
+        self._windows.record_use(use)
+        self._run.resize(columns, lines, name)
         yield {"cols": columns, "lines": lines}
+
+    def _read_time_of_last_key(self, message: dict[str, Any]) -> float | None:
+        """A window sends the age of its last key, because it may have another machine's clock."""
+        if message.get("idle_ms") is None:
+            return None
+        return self._run.clock.monotonic() - capsule_protocol.get_int(message, "idle_ms", 0, 1 << 53) / 1000
 
     def _handle_colours(self, _viewer: CapsuleClientConnection, message: dict[str, Any]) -> Iterator[dict[str, object]]:
         colours = DefaultColours(*(capsule_protocol.get_string(message, name) for name in DefaultColours._fields))

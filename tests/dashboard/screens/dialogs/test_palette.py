@@ -24,6 +24,7 @@ from sot_tui.screens.dialogs.theme import ThemePicker
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.list.agent_actions import AgentActions
 from sot_tui.screens.list.list_actions import ListActions
+from sot_tui.screens.list.main_layout import AgentListScreenLayout
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.list.opening import OpeningActions
 from sot_tui.screens.list.pane_actions import PaneActions
@@ -180,7 +181,7 @@ async def test_enter_in_a_burst_of_keys_takes_what_the_typed_letters_find_in_the
     "action", [action for action in TABLE if action.where in SCREENS], ids=lambda a: f"{a.where.name}-{a.name}"
 )
 def test_every_action_in_the_table_is_implemented_by_its_screen(action: actions.UserAction) -> None:
-    in_list = (OpeningActions, AgentActions, PaneActions, ListActions, ReplyActions)
+    in_list = (AgentListScreenLayout, OpeningActions, AgentActions, PaneActions, ListActions, ReplyActions)
     groups = {
         KeyContext.AGENTS: in_list,
         KeyContext.TERMINAL: in_list,

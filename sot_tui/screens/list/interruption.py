@@ -1,0 +1,59 @@
+"""Guards the dashboard's keys after a jump to the next need has taken the user out of a terminal.
+
+They may answer and then go on with their sentence, without noticing that they are still in the list. So until they
+show that they mean the list, only the keys that answer, enter a terminal or go back have any effect.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.engine.client import KeyPress
+from sot_tui.screens import actions
+from sot_tui.screens.answers import guards
+from sot_tui.screens.terminals.key_values import format_textual_key_name
+
+if TYPE_CHECKING:
+    from sot_tui.screens.actions import KeyContext
+    from sot_tui.screens.terminals.typing_session import TypingSession
+    from sot_tui.screens.window_state import MachineState
+
+_MOVES = frozenset({KeyPress("up"), KeyPress("down")})
+"""Nobody presses these in the middle of a word, so they act and end the guard."""
+
+
+class InterruptedTypingGuard:
+    """Decides about each key while `TypingSession.is_interrupted`."""
+
+    def __init__(self, machine_state: MachineState, typing: TypingSession) -> None:
+        self._machine_state = machine_state
+        self._typing = typing
+        self._held_at = float("-inf")
+
+    def consume_key(self, key: KeyPress | str | None, context: KeyContext, *, is_leave_key: bool) -> bool:
+        """Return whether a key or a paste is kept from the screen, whose keys are those of `context`."""
+        typing = self._typing
+        typed_at = self._machine_state.dashboard.typed_at
+        action = None
+        if isinstance(key, KeyPress):
+            action = actions.find_action_name_for_key(format_textual_key_name(key), context)
+        if key in _MOVES or action == "command_palette":
+            typing.end_interruption()
+            return False
+        if is_leave_key:
+            typing.end_interruption()
+            return True
+        if action == "back":
+            return False  # that action ends the guard, also when its hint is clicked
+        # Once a word has begun, a digit or an Enter is more likely a part of the sentence than an answer.
+        has_begun_word = self._held_at >= typing.interrupted_at
+        if action in {"answer", "open"} and not has_begun_word:
+            return False
+        is_within_word = has_begun_word and typed_at - self._held_at < guards.PAUSE_SECS
+        if action == "previous_terminal" and not is_within_word:
+            return False
+        self._held_at = typed_at
+        back = actions.key_label_for("previous_terminal", context)
+        release = actions.key_label_for("back", context)
+        self._machine_state.show_error(f"Nothing was typed or run. Press {back} to type on, or {release} to stay here")
+        return True
