@@ -280,7 +280,7 @@ class TypingSession:
 
     def build_interruption_hints(self, context: KeyContext) -> list[tuple[Content, str]]:
         """Return the keys that work, besides the answers, after a jump to the next need."""
-        labels = {"previous_terminal": "back to typing", "open": "type here", "back": "other keys"}
+        labels = {"previous_terminal": "back to typing", "back": "stay here", "open": "type here"}
         hints = [
             (format_key_hint(key_label_for(name, context), label), f"screen.act('{name}')")
             for name, label in labels.items()

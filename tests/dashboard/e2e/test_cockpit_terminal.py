@@ -20,10 +20,10 @@ size() { echo "$1 at $(stty size)."; }
 size began
 while read -r line; do eval "$line"; done
 """
-PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 60", (200, 60): "50 120"}
+PANES = {(50, 20): "16 50", (80, 24): "20 80", (120, 40): "36 80", (200, 60): "50 120"}
 """For each window, what `stty size` says in a new terminal."""
-TILES = {(50, 20): "6 48", (80, 24): "19 38", (120, 40): "35 58", (200, 60): "55 98"}
-"""The same for one of two tiles."""
+TILES = {(50, 20): "20 58", (80, 24): "20 78", (120, 40): "35 58", (200, 60): "55 98"}
+"""The same for one of two tiles. A small one crops its terminal."""
 F12 = "\x1b[24~"
 TYPING = "back to the list"
 
@@ -69,7 +69,6 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     has_pane = size[0] >= 60
     api = started(machine, "sh", str(script))
     api.wait_for_text("began at")
-    own_size = api.text().split("began at ")[1].partition(".")[0]
     api_is("working", "building")
     terminal.wait_for_text("● Api building")
 
@@ -95,16 +94,18 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     api.wait_for_text("chose 2")
     api_is("working", "cleaning")
     terminal.wait_for_text("Nobody needs you")
+    do("Escape", "esc stay here")
+    terminal.wait_for_text("? help")
     terminal.wait_for_text_gone("who needs you")
-    terminal.wait_for_text_gone("lost. ^r")  # after a slow write, the lock's banner takes a row from a focused terminal
+    terminal.wait_for_text_gone("lost. ^r")  # after a slow write, the lock's banner takes a row from the tiles
 
-    # Pane and wall live, and change no size; typing does.
+    # A tile gives a terminal its size, whether that is watched or typed in.
     if has_pane:
         terminal.wait_for_text("chose 2")
     do("w", "w grid view", from_width=120)
     terminal.wait_for_text(f"began at {PANES[size]}.")
-    api.type("size watched\r")
-    terminal.wait_for_text(f"watched at {own_size}.")
+    api.type(f'until [ "$(stty size)" = "{TILES[size]}" ]; do sleep 0.1; done; clear; size watched\r')
+    terminal.wait_for_text(f"watched at {TILES[size]}.")
     do("Enter", "watched at")
     terminal.wait_for_text("back to the grid")
     terminal.send("size typed\r")
@@ -168,7 +169,7 @@ def test_input_method_composes_at_the_input_of_an_agent_that_hides_its_cursor(ma
     terminal = window(120, 40)
     started(machine, "sh", "-c", r"printf '\033[?25l\033[5;15Hinput>'; read x")
     terminal.wait_for_text("input>")
-    for keys, place in ((["Enter"], "46,6"), (["F12", "Z"], "20,6")):
+    for keys, place in ((["Enter"], "60,6"), (["F12", "Z"], "20,6")):
         terminal.press(*keys)
         terminal.until(
             lambda at=place: f"{terminal.tmux_variable('cursor_x')},{terminal.tmux_variable('cursor_y')}" == at, place
