@@ -1,13 +1,14 @@
-"""The time to select an agent or to switch to its terminal, and the CPU usage of a grid of nine busy terminals.
+"""The time to select an agent, to switch to its terminal or to pass sixty, and the CPU usage of a grid of nine.
 
-Each agent prints twenty coloured lines a second, so every visible line changes in each frame. The dashboard runs the
-engine itself, so its CPU usage includes the engine's, but not that of the terminal hosts.
+Each of the nine prints twenty coloured lines a second, so every visible line changes in each frame. The sixty are at
+rest. The dashboard runs the engine itself, so its CPU usage includes the engine's, but not that of the terminal hosts.
 """
 
 from __future__ import annotations
 
 import random
 import time
+from contextlib import contextmanager
 from functools import partial
 from itertools import cycle
 from typing import TYPE_CHECKING
@@ -31,7 +32,11 @@ for at in itertools.count():
     time.sleep(0.05 * (at > 60))
 """
 _NAMES = [f"busy-{number}" for number in range(9)]
+_MANY_NAMES = [f"still-{number:02}" for number in range(60)]
+_STILL_AGENT = SCROLLING_AGENT.replace("0.05 * (at > 60)", "3600 * (at > 60)")
 _SIZE = (200, 60)
+_USUAL_SIZE = (120, 40)
+_PASS_ROUNDS = 8
 _LEAVE_KEY = b"\x1d"
 _MOVE_ROUNDS = 32
 _CPU_ROUNDS = 3
@@ -41,36 +46,61 @@ _random = random.Random(0)
 
 
 def figures(folder: Path) -> Iterator[Figure]:
-    """Yield the figures, in a large window."""
     require_kernel_file("/proc/self/schedstat")
     folder.mkdir()
-    (folder / "scrolls").write_text(SCROLLING_AGENT)
-    daemon = PrivateDaemon(folder, dict.fromkeys(_NAMES, str(folder / "scrolls")))
+    with _open_dashboard(folder / "nine", _NAMES, SCROLLING_AGENT, _SIZE) as pane:
+        yield from _dashboard_figures(pane, "{}x{}".format(*_SIZE))
+    with _open_dashboard(folder / "sixty", _MANY_NAMES, _STILL_AGENT, _USUAL_SIZE) as pane:
+        passes = cycle([(b"j", _MANY_NAMES[-1]), (b"k", _MANY_NAMES[0])])
+        name = "moving through {} terminals to the last one painted, {}x{}".format(len(_MANY_NAMES), *_USUAL_SIZE)
+        yield Figure(name, partial(_time_passing, pane, passes), None, 1, "", partial(_pause, pane), _PASS_ROUNDS)
+
+
+@contextmanager
+def _open_dashboard(folder: Path, names: list[str], agent: str, size: tuple[int, int]) -> Iterator[Pane]:
+    """Start these agents, and a dashboard with the first of them selected."""
+    folder.mkdir()
+    (folder / "agent").write_text(agent)
+    daemon = PrivateDaemon(folder, dict.fromkeys(names, str(folder / "agent")))
     try:
-        for name in _NAMES:
+        for name in names:
             daemon.create_terminal(name, "claude")
         daemon.wait_until_terminals_ready()
         daemon.stop_daemon()
         (folder / "config/sot/tui.toml").write_text('on_leave = "never"\n')
-        with Pane([COMMAND], daemon.environ, str(folder), _SIZE) as pane:
-            yield from _dashboard_figures(pane, "{}x{}".format(*_SIZE))
+        with Pane([COMMAND], daemon.environ, str(folder), size) as pane:
+            pane.wait_for(f"{len(names)} working")
+            pane.press(b"g")
+            pane.drain(2.0)
+            yield pane
     finally:
         daemon.close()
 
 
+def _time_passing(pane: Pane, passes: Iterator[tuple[bytes, str]]) -> float:
+    """Go from one end of the list to the other. Each key is pressed once the one before has had its effect."""
+    key, last = next(passes)
+    began = time.perf_counter()
+    for _ in _MANY_NAMES[1:]:
+        pane.discard_output()
+        pane.press(key)
+        pane.wait_for("▌")
+    return pane.wait_for(f"{last} says") - began
+
+
 def _dashboard_figures(pane: Pane, size: str) -> Iterator[Figure]:
-    pane.wait_for(f"{len(_NAMES)} working")
-    pane.press(b"g")
-    pane.drain(2.0)
     moves = cycle([(b"j", name) for name in _NAMES[1:]] + [(b"k", name) for name in _NAMES[-2::-1]])
     move = partial(_time_selection_move, pane, moves)
     pause = partial(_pause, pane)
     yield Figure(f"selection to its terminal painted, {size}", move, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS)
     yield from _switch_figures(pane, size)
+    pane.press(b"g" + b"+j" * len(_NAMES))  # without marks, the grid would show only six
+    pane.drain(1.0)
     pane.discard_output()
     pane.press(b"w")
     for name in _NAMES:
         pane.wait_for(f"{name} says")
+    pane.drain(2.0)
     grid_name = f"wall of {len(_NAMES)} busy terminals, {size}, of a core"
     yield Figure(grid_name, partial(measure_cpu_share, pane), None, 1, "", rounds=_CPU_ROUNDS, sample_unit="%")
 
@@ -87,18 +117,18 @@ def _switch_figures(pane: Pane, size: str) -> Iterator[Figure]:
     pane.drain(2.0)
     by_key = partial(_time_selection_move, pane, cycle([(b"-", first), (b"-", second)]))
     yield Figure(f"key to the previous terminal painted, {size}", by_key, None, 1, "p99 <= 100 ms", leave, _MOVE_ROUNDS)
-    pane.press(_click_rail(2))
+    pane.press(_click_list(2))
     pane.drain(1.0)
-    by_click = partial(_time_selection_move, pane, cycle([(_click_rail(0), first), (_click_rail(1), second)]))
+    by_click = partial(_time_selection_move, pane, cycle([(_click_list(0), first), (_click_list(1), second)]))
     pause = partial(_pause, pane)
     yield Figure(
-        f"click in the rail to that terminal painted, {size}", by_click, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS
+        f"click in the list to that terminal painted, {size}", by_click, None, 1, "p99 <= 100 ms", pause, _MOVE_ROUNDS
     )
     leave()
 
 
-def _click_rail(place: int) -> bytes:
-    row = place + 2  # rows count from 1, and the first is the top bar
+def _click_list(place: int) -> bytes:
+    row = place + 3  # rows count from 1, and the first two are the top bar and a heading
     return f"\x1b[<0;5;{row}M\x1b[<0;5;{row}m".encode()
 
 

@@ -80,7 +80,7 @@ _NO_MARKS = AgentAnnotations()
 
 
 class UserPreferencesFile:
-    """Reads and updates `marks.json`, which holds the user's names, pins, notes and theme."""
+    """Reads and updates `marks.json`, which holds the user's names, pins and notes, the theme and the divider."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
         self.path = f"{paths.tui_state_folder(environ)}/marks.json"

@@ -41,7 +41,7 @@ from sot_tui.notify.phone import budget, buttons, offers
 from sot_tui.screens.conversation import rendering
 from sot_tui.screens.mail import listings, sharing
 from sot_tui.screens.reviews import code_text
-from sot_tui.screens.terminals import wall
+from sot_tui.screens.terminals import grid_layout
 from sot_tui.screens.text_box import recall, sanitized
 from sot_tui.servers import secrets
 from sot_tui.verbs import send
@@ -95,7 +95,7 @@ LIMITS = {
     "Link": [passthrough.LINK_LIMIT],
     "Copy by an agent": [passthrough.COPY_LIMIT],
     "Viewers of one terminal": [capsule_server.VIEWERS_LIMIT],
-    "Terminals in the grid view": [wall.MAX_TILES],
+    "Terminals in the grid view": [grid_layout.MAX_TILES],
     "Recordings": [run_folder.RUN_LIMIT_BYTES, run_folder.RUNS_KEPT],
     "Recording given to `screen`": [screen_verb._FILE_LIMIT],
     "Record in a conversation's log": [logs.RECORD_BYTES],

@@ -24,7 +24,7 @@ async def show_agent_list(driver: DashboardDriver) -> None:
 
 
 async def show_typing(driver: DashboardDriver) -> None:
-    """Type to a working agent, beside the rail in which another one asks."""
+    """Type to a working agent, beside the list in which another one asks."""
     await driver.select_agent(make_terminal_agent_id("shop"))
     await driver.wait_for_text("is_valid")
     await driver.pilot.press("enter")

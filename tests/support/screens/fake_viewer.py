@@ -21,7 +21,8 @@ class FakeViewer:
 
     has_ended = False
     has_focus = False
-    is_used_elsewhere = False
+    is_used_elsewhere = True
+    """So watching does not resize it, and a test's picture does not depend on when it is taken."""
     close_reason = ""
 
     def __init__(

@@ -7,6 +7,7 @@ import pytest
 from sot_tui.fleet.user_marks import SCREEN
 from sot_tui.screens.terminals import sizing
 from tests.dashboard.unit.list_window import make_read_only
+from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.scenes import Scene, open_scene, press, terminal
 from tests.terminals.screens.test_key_order import burst, typed
 from tests.terminals.screens.test_switching import THREE, size_of
@@ -18,6 +19,7 @@ LONG_LINE = f"{'word ' * 20}port 18771"
 def short_waits(monkeypatch):
     monkeypatch.setattr(sizing, "SETTLE_SECS", 0.05)
     monkeypatch.setattr(sizing, "PASSING_SECS", 0)
+    monkeypatch.setattr(FakeViewer, "is_used_elsewhere", False)
 
 
 async def settle(one, *keys):

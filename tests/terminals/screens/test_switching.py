@@ -84,7 +84,6 @@ async def test_sentences_do_not_answer_a_dialog_that_the_user_has_switched_to(wa
         if is_reported:
             one.engine.put("api", "? make")
         else:
-            await one.until(lambda: way != "grid" or size_of(one, "api") == (58, 35))
             dialog = permission_dialog("make", size_of(one, "api")[0])
             one.engine.viewers["api"].terminal.feed(f"\n{dialog}".replace("\n", "\r\n").encode(), 0)
             one.engine.viewers["api"].change()
