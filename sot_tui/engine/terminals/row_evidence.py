@@ -157,7 +157,7 @@ class TerminalStateTracker:
         if self._rows.has_finished_startup_checks:
             self.turns.forget_all_terminals_except({row.id for row in rows} | self._rows.hidden_ids)
         for row in rows:
-            self.turns.forget_exit_command(row)
+            self.turns.forget_turn_ended_by_user(row)
         return tuple(
             self._build_terminal_state(row)._replace(
                 interrupted_at=self.turns.get_interrupted_turn_start(row) or None,

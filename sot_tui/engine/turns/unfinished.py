@@ -15,6 +15,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.terminals.capsule.run_folder import CLEAN_EXIT
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase
+from sot_tui.fleet.terminals import ENDED_BY_USER
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -70,12 +71,16 @@ class UnfinishedTurnStore:
         elif state == DONE or (state in {IDLE, ERROR} and in_this_run):  # a quick turn may never show as working
             self._update(_without(self._turns, row.id), self._unseen)
 
-    def forget_exit_command(self, row: Row) -> None:
-        """Forget a turn that was only the command to quit. Claude Code reports that it works while it runs `/exit`."""
-        if row.ended != CLEAN_EXIT or not self.is_in_turn(row):
+    def forget_turn_ended_by_user(self, row: Row) -> None:
+        """Forget a turn during which the user ended the agent, or that was only the command to quit.
+
+        Claude Code reports that it works while it runs `/exit`.
+        """
+        if not row.ended or not self.is_in_turn(row):
             return
         _, started_at = self._turns[row.id]
-        if row.ended_at - started_at < _EXIT_COMMAND_SECS:
+        was_exit_command = row.ended == CLEAN_EXIT and row.ended_at - started_at < _EXIT_COMMAND_SECS
+        if was_exit_command or ENDED_BY_USER in row.ended:
             self._update(_without(self._turns, row.id), self._unseen)
 
     def carry_over_unseen_turn(self, row: Row, report: StatusReport) -> StatusReport:

@@ -27,6 +27,8 @@ DRAIN_LIMIT_SECS = 2.0
 """Upper limit on draining output after the exit, in case a leftover process keeps writing."""
 RETRY_SECS = 1.0
 """Interval between attempts to write the exit record."""
+_QUIT_SECS = 5.0
+"""How long an agent may take to exit after the key that tells it to."""
 _HUNG_UP_POLL_SECS = 0.5
 """Poll interval for a terminal that the running agent has closed, since it may reopen it."""
 
@@ -227,7 +229,10 @@ class AgentRun:
             self._quiet_since = now
             self._write_at = now
             self._reopen_poll_at = None
-            self.record = self.record._replace(ended=self.clock.now(), exit=ended.exit, signal=ended.signal)
+            ended_after_key = self._typed_at is not None and now - self._typed_at < _QUIT_SECS
+            self.record = self.record._replace(
+                ended=self.clock.now(), exit=ended.exit, signal=ended.signal, ended_after_key=ended_after_key
+            )
         if not self._is_written and self._write_at is not None and now >= self._write_at:
             try:
                 self._run_writer.write_record(self.record)

@@ -33,6 +33,7 @@ from sot_tui.engine.terminals.row import (
     TerminalRequestRefused,
     generate_run_id,
 )
+from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.wake.screen_lines import read_screen_lines
 
 if TYPE_CHECKING:
@@ -345,6 +346,8 @@ class CapsuleManager:
         has_unexplained_failure = bool(record.exit) and not record.reason
         if has_unexplained_failure and await self._blocking(lambda: self._was_trust_declined(row, folder)):
             record = record._replace(reason="the folder was not trusted")
+        if _has_user_quit_agent(row, record):
+            record = record._replace(reason=ENDED_BY_USER)
         if record.ended is None:
             return row.phase is TerminalPhase.FOREIGN
         description = record.exit_description
@@ -475,11 +478,24 @@ class CapsuleManager:
         return paths.row_folder(self._environ, managed.row.id)
 
 
+def _was_interrupted(record: run_folder.AgentRunRecord) -> bool:
+    # A program that catches a signal conventionally exits with 128 plus its number.
+    return record.signal == signal.SIGINT or record.exit == 128 + signal.SIGINT
+
+
+def _has_user_quit_agent(row: Row, record: run_folder.AgentRunRecord) -> bool:
+    """Return whether the user has ended an agent in its own terminal, as with `/exit`, Ctrl+C or Ctrl+D.
+
+    A clean exit alone does not tell, because some agents also exit with 0 when the machine shuts down.
+    """
+    if record.reason or not record.ended_after_key or row.agent == catalog.SHELL.key:
+        return False
+    return record.exit == 0 or _was_interrupted(record)
+
+
 def _has_crashed(row: Row, record: run_folder.AgentRunRecord) -> bool:
     """Return whether an ended run failed, without having been stopped by us or by Ctrl+C."""
-    # A program that catches a signal conventionally exits with 128 plus its number.
-    was_interrupted = record.signal == signal.SIGINT or record.exit == 128 + signal.SIGINT
-    if record.reason or was_interrupted:
+    if record.reason or _was_interrupted(record):
         return False
     if record.signal:
         return True

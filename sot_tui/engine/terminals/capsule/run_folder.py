@@ -86,6 +86,8 @@ class AgentRunRecord(NamedTuple):
     """The agent's start time, in the format of `process_proof`."""
     boot: str = UNREADABLE_FIELD
     """The boot id, in the format of `process_proof`."""
+    ended_after_key: bool = False
+    """The agent exited within seconds of a key that the user pressed in its terminal."""
 
     @property
     def exit_description(self) -> str:
