@@ -25,7 +25,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user, is_snoozed
 from sot_tui.fleet.status.stopped_agents import list_agents_with_same_expired_login
 from sot_tui.fleet.status.unmerged import find_unmerged_work
-from sot_tui.fleet.terminals import classify_terminal_program, get_terminal_program_name
+from sot_tui.fleet.terminals import ACTIVE_PHASES, classify_terminal_program, get_terminal_program_name
 from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
 
 if TYPE_CHECKING:
@@ -89,7 +89,9 @@ class AgentListSection(IntEnum):
     LANDING = 3
     WORKING = 4
     PLANNED = 5
-    QUIET = 6
+    RUNNING = 6
+    """Shells that run a command, such as a server. They are not agents, so nothing counts them as working."""
+    QUIET = 7
 
     @property
     def label(self) -> str:
@@ -413,7 +415,10 @@ def _build_sort_key(fleet: Fleet, entry: AgentListEntry, name: str, needed_since
     if agent.planned_task:
         return SortKey(AgentListSection.PLANNED, agent.planned_task.position, 0.0, by_name, entry.identity)
     rank = _rank_within_section(entry.state, is_pinned=entry.mark.pinned)
-    section = AgentListSection.WORKING if _is_busy(entry) else AgentListSection.QUIET
+    if _is_busy(entry):
+        section = AgentListSection.WORKING
+    else:
+        section = AgentListSection.RUNNING if _runs_command(entry) else AgentListSection.QUIET
     return SortKey(section, rank, 0.0, by_name, entry.identity)
 
 
@@ -443,6 +448,13 @@ def _is_busy(entry: AgentListEntry) -> bool:
     row = entry.agent.row
     was_started_with_task = bool(row and row.task_first_line)
     return was_started_with_task or bool(entry.agent.queue.due_prompts)
+
+
+def _runs_command(entry: AgentListEntry) -> bool:
+    row = entry.agent.row
+    if entry.state is not State.SHELL or row is None or row.phase not in ACTIVE_PHASES:
+        return False
+    return bool(row.shell_command or row.foreground_program)
 
 
 def _find_need_of_shared_login(fleet: Fleet, agent: AgentView, now: float) -> AttentionReason | None:
