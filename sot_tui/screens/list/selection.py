@@ -91,7 +91,7 @@ class AgentSelection:
         self.picked_key: str | None = None
         """The entry that the user last moved to, clicked or typed to. Unlike `by_user`, it outlasts a new question."""
         self._shows_empty_inbox = False
-        """Whether the user has gone to their own entry by name, in the palette."""
+        """Whether the user has gone to their own entry by name, in the palette, and has not left it since."""
         self._last_step = NextAgentChoice()
         self._follows_top_until = float("inf")
         self._followed_key: str | None = None
@@ -224,11 +224,11 @@ class AgentSelection:
             self._show_match_count(shown.values(), len(everyone))
 
     def _list_entries(self) -> Mapping[str, AgentListEntry]:
-        """Return all entries, without the user's own until there is a message or their inbox cannot be read."""
+        """Return all entries, without the user's own unless there is a new message or their inbox cannot be read."""
         fleet = self._machine_state.fleet
         entries = self._machine_state.dashboard.all_agents.entries
         mail = fleet.get_mail(fleet.operator)
-        if mail.total or mail.unseen_count or mail.count_status is MailCountStatus.FAULT or self._shows_empty_inbox:
+        if mail.unseen_count or mail.count_status is MailCountStatus.FAULT or self._shows_empty_inbox:
             return entries
         return {key: entry for key, entry in entries.items() if key != fleet.operator}
 
@@ -265,7 +265,10 @@ class AgentSelection:
                 self.by_user = True
                 self.picked_key = line.identity
                 self.stop_auto_selecting_top_entry()
-            if self.lines.has_postponed_reordering:
+            has_left_empty_inbox = self._shows_empty_inbox and not line.agent.is_user
+            if has_left_empty_inbox:
+                self._shows_empty_inbox = False
+            if has_left_empty_inbox or self.lines.has_postponed_reordering:
                 self.show_entries_matching_filter()
             self._on_move()
 
