@@ -19,6 +19,7 @@ from sot_tui.screens import show
 from sot_tui.screens.list import entry_rows, titles
 from sot_tui.screens.list.accepted import has_nothing_to_merge, is_accepted
 from sot_tui.screens.list.arranging import AgentListRow, ListRowKind, name_section
+from sot_tui.screens.list.entry_parts import EntryAppearance
 from sot_tui.screens.list.entry_text import collect_entry_text, has_size
 from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.verbs.machines.survey import MultiMachineQuery
@@ -90,9 +91,7 @@ def _lay_out(dashboard: DashboardState, lines: Sequence[AgentListEntry]) -> list
         rows.append((StyledTextSpan(heading, "strong"), StyledTextSpan("─" * (width - len(heading) - 1), "dim")))
         for line in members:
             text = collect_entry_text(dashboard.get_machine(line), line)
-            rows += _lay_out_entry(
-                entry_rows.EntryAppearance(line, text, line_titles[line.identity], columns), name_cells
-            )
+            rows += _lay_out_entry(EntryAppearance(line, text, line_titles[line.identity], columns), name_cells)
     return rows
 
 
@@ -100,7 +99,7 @@ def _measure_name(line: AgentListEntry) -> int:
     return show.cell_width(show.sanitize(line.name)) + 1
 
 
-def _lay_out_entry(entry: entry_rows.EntryAppearance, name_cells: int) -> list[Row]:
+def _lay_out_entry(entry: EntryAppearance, name_cells: int) -> list[Row]:
     name = f" {show.sanitize(entry.line.name)}"
     rows: list[Row] = []
     if _measure_name(entry.line) > name_cells:

@@ -1,7 +1,8 @@
 """Assigns the entries of the agent list to screen rows.
 
 If the entries do not fit, the list saves space in this order:
-- it drops the second rows of agents at rest, then those of working agents, then those of agents that need the user;
+- it drops the further rows of entries. A table begins with agents at rest, then working agents, then those that need
+  the user. A narrow list begins at its end, and keeps two rows for each need as long as the needs alone fit;
 - it collapses the inactive agents, then the working ones.
 
 A collapsed group is one row that counts the hidden entries. Agents that need the user collapse last, and stay on top
@@ -23,7 +24,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListSection
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
 SCROLLED_ROWS = 3
 """The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""
@@ -56,6 +57,12 @@ class AgentListRow(NamedTuple):
     """The number of rows that the entry wants or, once arranged, has."""
     part: int = 0
     """The index of this row within its entry."""
+    has_warning: bool = False
+    """Whether the entry's second row says something that must not be missed."""
+    hidden: tuple[str, ...] = ()
+    """The keys of the entries that a collapsed group hides, nearest first."""
+    hides_need: bool = False
+    """Whether one of the entries that the row counts needs the user."""
 
 
 EMPTY = AgentListRow(ListRowKind.EMPTY)
@@ -88,13 +95,42 @@ def name_section(section: AgentListSection) -> str:
     return "Needs you" if section is AgentListSection.NEEDS else section.label.capitalize()
 
 
-def _expand_entries(entries: Sequence[AgentListRow], limits: _RowLimits) -> list[AgentListRow]:
-    """Give each entry as many rows as it wants and `limits` allows."""
+def _expand_entries(entries: Sequence[AgentListRow], heights: Sequence[int]) -> list[AgentListRow]:
     rows: list[AgentListRow] = []
-    for entry in entries:
-        height = min(entry.rows, limits.for_section(entry.section))
-        rows += (entry._replace(rows=height, part=part) for part in range(height))
+    for entry, height in zip(entries, heights, strict=True):
+        if entry.rows == 1:
+            rows.append(entry)
+        else:
+            rows += (entry._replace(rows=height, part=part) for part in range(height))
     return rows
+
+
+def _choose_table_heights(rows: Sequence[AgentListRow], height: int) -> list[int]:
+    """Give each entry as many rows as it wants and the widest limits that fit allow."""
+    for limits in _ROW_LIMITS if len(rows) < height else ():
+        heights = [min(row.rows, limits.for_section(row.section)) for row in rows]
+        if sum(heights) <= height:
+            return heights
+    return [1] * len(rows)
+
+
+def _choose_narrow_heights(rows: Sequence[AgentListRow], height: int) -> list[int]:
+    """Give each need a second row, even if other entries then collapse. Then hand out the rows that are free."""
+    heights = [1] * len(rows)
+    needs = [at for at, row in enumerate(rows) if row.section is AgentListSection.NEEDS]
+    others = range(len(needs), len(rows))
+
+    def grow(positions: Sequence[int], limit: int, free: int) -> None:
+        growing = [at for at in positions if heights[at] < min(limit, rows[at].rows)]
+        for at in growing[: max(0, free)]:
+            heights[at] += 1
+
+    grow(needs, 2, height - len(needs) - min(len(others), SCROLLED_ROWS))
+    warnings = [at for at in others if rows[at].has_warning]
+    steps = [(needs, 3), (warnings, 2), (needs, 4), (needs, 5), (others, 2), (others, 3)]
+    for positions, limit in steps:
+        grow(positions, limit, height - sum(heights))
+    return heights
 
 
 class AgentListRowArranger:
@@ -109,13 +145,15 @@ class AgentListRowArranger:
         self.settled: frozenset[str] = frozenset()
         """The keys of the entries that keep their places among the needs, although they no longer need the user."""
 
-    def arrange_rows(self, entries: Sequence[AgentListRow], height: int, selected: str | None) -> list[AgentListRow]:
+    def arrange_rows(
+        self, entries: Sequence[AgentListRow], height: int, selected: str | None, *, is_narrow: bool = False
+    ) -> list[AgentListRow]:
         """Return the rows of the list to display: at most `height` of them, always including the selected entry."""
         rows = self._add_headings(entries)
+        choose_heights = _choose_narrow_heights if is_narrow else _choose_table_heights
+        rows = _expand_entries(rows, choose_heights(rows, height))
         if len(rows) <= height:
-            layouts = (_expand_entries(rows, limits) for limits in _ROW_LIMITS)
-            return next(expanded for expanded in layouts if len(expanded) <= height)
-        rows = [row._replace(rows=1) if row.rows > 1 else row for row in rows]
+            return rows
         needs = [row for row in rows if row.section is AgentListSection.NEEDS]
         rest = rows[len(needs) :]
         # The list must scroll. With the cursor on an agent that needs the user, it scrolls as a whole. Otherwise those
@@ -129,18 +167,19 @@ class AgentListRowArranger:
         return pinned + self._choose_visible_rows("rest", rest, height - len(pinned), selected)
 
     def _add_headings(self, entries: Sequence[AgentListRow]) -> list[AgentListRow]:
-        """Put a heading above each section. It counts the agents that no longer belong there."""
         rows = []
         for section, group in groupby(entries, attrgetter("section")):
             members = list(group)
-            text = name_section(section)
-            if self.settled.issuperset(entry.key for entry in members):
-                text = _SETTLED.capitalize()
-            held = len(self.held.intersection(entry.key for entry in members))
-            if held:
-                text += f" · {held} held while you mark"
+            text = self.format_heading(section, [entry.key for entry in members])
             rows += [AgentListRow(ListRowKind.HEADING, section, text=text), *members]
         return rows
+
+    def format_heading(self, section: AgentListSection, keys: Collection[str]) -> str:
+        """Return the heading above these entries. It counts the agents that no longer belong there."""
+        is_settled = section is AgentListSection.NEEDS and self.settled.issuperset(keys)
+        text = _SETTLED.capitalize() if is_settled else name_section(section)
+        held = len(self.held.intersection(keys))
+        return f"{text} · {held} held while you mark" if held else text
 
     def _choose_visible_rows(
         self, part: str, rows: list[AgentListRow], room: int, selected: str | None
@@ -165,8 +204,19 @@ class AgentListRowArranger:
             shown[last:] = [self._build_hidden_entry_count_row(rows[top + last :], "↓")]
         return shown
 
+    def count_hidden_entries(
+        self, hidden: Sequence[AgentListRow], arrow: str, shown: Sequence[AgentListRow]
+    ) -> AgentListRow:
+        """Return the row that counts these entries, which need not follow the `shown` rows in the list's order."""
+        is_continued = any(row.kind is ListRowKind.LINE and row.section is hidden[0].section for row in shown)
+        heading = [] if is_continued else [AgentListRow(ListRowKind.HEADING, hidden[0].section)]
+        return self._build_hidden_entry_count_row([*heading, *hidden], arrow)
+
     def _build_hidden_entry_count_row(self, hidden: list[AgentListRow], arrow: str) -> AgentListRow:
         """Return a row such as "3 more working ↓". `hidden` starts with the row nearest to the visible ones."""
+        keys = tuple(row.key for row in hidden if row.key)
+        needs = (row.key for row in hidden if row.key and row.section is AgentListSection.NEEDS)
+        hides_need = not self.settled.issuperset(needs)
         counts = Counter(row.section for row in hidden if row.key and row.key != self.uncounted)
         parts = []
         for section, count in sorted(counts.items()):
@@ -175,13 +225,14 @@ class AgentListRowArranger:
             label = section.label
             if section is AgentListSection.NEEDS:
                 label = "needs you" if count == 1 else "need you"
-                if self.settled.issuperset(row.key for row in hidden if row.key and row.section is section):
+                if not hides_need:
                     label = _SETTLED
             parts.append(f"{count} {more}{label}")
-        nearest = next((row.key for row in hidden if row.key), "")
         return AgentListRow(
             ListRowKind.FOLD,
             min(counts, default=AgentListSection.QUIET),
-            nearest,
+            keys[0] if keys else "",
             f"{' · '.join(parts) or 'more'} {arrow}",
+            hidden=keys,
+            hides_need=hides_need,
         )

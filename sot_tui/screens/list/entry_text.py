@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 _WORD_STYLES = {State.BLOCKED: "blocked", State.ERROR: "warn", State.INTERRUPTED: "warn"}
+_WARNING_STYLES = frozenset({"warn", "removed", "strong"})
 _WITHOUT_CONFLICT_NOTE = frozenset({Cause.DID_NOT_LAND, Cause.RETURNED, Cause.REJECTED})
 _REFINED_BY_CHECK = frozenset({signs.FINISHED, signs.CHECKING, signs.WAITING})
 """The signs whose word gives way to the check's, which says the same more exactly."""
@@ -42,6 +43,11 @@ class EntryText(NamedTuple):
     """The agent's review, queue, messages and the like, in three widths: full, short, and as one sign."""
     size: tuple[StyledTextSpan, ...] = ()
     age: tuple[StyledTextSpan, ...] = ()
+
+    @property
+    def has_warning(self) -> bool:
+        """Whether the word or a note says something that the line's sign does not, and that must not be missed."""
+        return bool(self.notes[-1]) or any(span.part in _WARNING_STYLES for span in self.word)
 
 
 class EntryTextCache:
@@ -125,7 +131,7 @@ def _choose_summary(machine: MachineState, line: AgentListEntry) -> str:
 
 def _reduce_to_sign(notes: Sequence[StyledTextSpan]) -> tuple[StyledTextSpan, ...]:
     """Return what is left of a line's notes where they do not fit."""
-    has_warning = any(note.part in {"warn", "removed", "strong"} for note in notes)
+    has_warning = any(note.part in _WARNING_STYLES for note in notes)
     return (StyledTextSpan(" !", "warn"),) if has_warning else ()
 
 

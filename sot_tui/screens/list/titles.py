@@ -66,6 +66,30 @@ def shorten_titles(titles: Mapping[str, str], cells: int) -> dict[str, str]:
     return {key: LineTitle(parts[text]).fit_title(cells) for key, text in texts.items()}
 
 
+def shorten_projects(titles: Iterable[LineTitle], cells: int) -> dict[str, str]:
+    """Return a name of at most `cells` cells for each project of these lines, by its full name.
+
+    A name is cut at its end. Names that would then be alike lose their middles instead.
+    """
+    alike = defaultdict(list)
+    for name in {title.project for title in titles}:
+        alike[show.fit_to_width(name, cells).rstrip()].append(name)
+    short_names = {}
+    for cut, names in alike.items():
+        shared = len(os.path.commonprefix(names))  # noqa: RUF071  (they are not paths)
+        for name in names:
+            short_names[name] = _shorten_around(name, shared, cells) if len(names) > 1 else cut
+    return short_names
+
+
+def _shorten_around(name: str, telling_at: int, cells: int) -> str:
+    """Cut a name in its middle, so that the character at `telling_at` is shown."""
+    start = show.fit_to_width(name, cells // 2).rstrip()
+    room = cells - show.cell_width(start)
+    end = name[min(telling_at, max(0, len(name) - room)) :]
+    return start + show.fit_to_width(end, room).rstrip()
+
+
 def _shorten_shared_parts(parts: Sequence[str], cells: int) -> str:
     """Drop words from the ends of the parts, longest part first. A part's first word tells it from other titles."""
     kept = list(parts)
