@@ -228,10 +228,13 @@ class AgentList(LineList):
 
     @property
     def _is_under_pointer(self) -> bool:
-        """Whether the pointer is over the list, and the user has pressed no key since it moved there."""
+        """Whether the pointer is over the list, and the user has not pressed a key or clicked elsewhere since."""
         dashboard = self._machine_state.dashboard
-        has_typed_since = dashboard.typed_at > self._pointed_at and dashboard.typed_at != dashboard.clicked_at
-        return monotonic() - self._pointed_at < POINTER_HOLD_SECS and not has_typed_since
+        if monotonic() - self._pointed_at >= POINTER_HOLD_SECS:
+            return False
+        if dashboard.typed_at <= self._pointed_at:
+            return True
+        return dashboard.was_last_input_a_click and self.region.contains_point(self.app.mouse_position)
 
     def set_order_frozen_while_marking(self, *, hold: bool) -> None:
         """Start or stop keeping every entry in place while the user marks agents."""

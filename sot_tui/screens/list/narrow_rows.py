@@ -76,8 +76,10 @@ def render_rows(entry: EntryAppearance, height: int) -> tuple[Spans, ...]:
     return (title, *((*indent, *row) for row in _render_details(entry, height - 1)))
 
 
-def _has_title(entry: EntryAppearance) -> bool:
-    return any(entry.title.parts)
+def _is_known_by_project(entry: EntryAppearance) -> bool:
+    """Return whether a line has no title, or only the name of its program."""
+    title = entry.title
+    return bool(title.project) and "".join(title.parts) in {"", entry.line.program}
 
 
 def _render_title(entry: EntryAppearance, cells: int) -> list[StyledTextSpan]:
@@ -85,12 +87,15 @@ def _render_title(entry: EntryAppearance, cells: int) -> list[StyledTextSpan]:
 
 
 def _choose_title(entry: EntryAppearance) -> LineTitle:
-    """A line without a title is known by its project."""
-    return entry.title if _has_title(entry) else entry.title._replace(parts=(entry.title.project,))
+    title = entry.title
+    if not _is_known_by_project(entry):
+        return title
+    program = f" {''.join(title.parts)}".rstrip()
+    return title._replace(parts=(title.project,), suffix=program + title.suffix)
 
 
 def _name_project(entry: EntryAppearance) -> str:
-    return entry.short_project if _has_title(entry) else ""
+    return "" if _is_known_by_project(entry) else entry.short_project
 
 
 # -- an entry of several rows ------------------------------------------------------------------------------------------
