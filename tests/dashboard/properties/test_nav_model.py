@@ -31,6 +31,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list import agent_list
 from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.list.selection import AgentSelection
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines
@@ -659,6 +660,8 @@ class Play:
         seen = [handle for handle in dict.fromkeys(rows) if handle]
         if world.selected not in seen or seen != [handle for handle in order if handle in seen]:
             return [f"in sight: {seen}"]
+        if self.lines._get_column_layout(self.lines.size.width).is_narrow:
+            return list(filter(None, map(self.wrong_narrow_line, seen)))
         wrong = []
         for handle in seen:
             line = world.line(handle)
@@ -683,6 +686,19 @@ class Play:
             if not (found and (line.summary is None or model.matches_truncated(shown, words))):
                 wrong.append(f"{handle}: {first!r} {second}, want {begin!r} {words!r} {tail}")
         return wrong
+
+    def wrong_narrow_line(self, handle: str) -> str:
+        """Compare the sign and the starts of the name and of the summary. A narrow list may cut their ends."""
+        world = self.world
+        line = world.line(handle)
+        rows = self.lines._row_keys
+        first, *below = (self.lines.render_line(y).text for y, key in enumerate(rows) if key == handle)
+        begin = f"{'▌' if handle == world.selected else ' '}{model.SHAPES[line.state]} "
+        words = "Snoozed" if world.is_snoozed(handle) else (line.summary or "")
+        words = {"Finished": "finished", "Asking": "asks"}.get(words, words) if handle in world.needs() else words
+        has_name = first.startswith(begin) and world.name(handle).partition("@")[0][:3] in first
+        has_words = not below or words.partition(" ")[0][:8] in "".join(below)
+        return "" if has_name and has_words else f"{handle}: {first!r} {below}, want {begin!r} {words!r}"
 
     def wrong_header(self) -> list[str]:
         world = self.world
@@ -758,7 +774,6 @@ async def played(folder: Path, seed: int) -> AsyncIterator[Play]:
                 play.proves = sys.platform == "linux" and mounts.comm_home_guarantees_fresh_reads(play.home)
                 play.world.entries = json.loads((folder / "registry.json").read_bytes())["agents"]
                 play.nav.select(play.world.operator)
-                play.nav.select(play.world.operator)  # which lists the user's line even without mail
                 play.world.selected = play.world.operator
                 await play.rest()
                 yield play
@@ -774,6 +789,9 @@ def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sot_tui.screens.mail.shown.DWELL_SECS", float("inf"))
     monkeypatch.setattr(lines, "CLICK_GRACE_SECS", 0.0)  # and a click comes as soon as the lines have moved
     monkeypatch.setattr(agent_list, "HOLD_SECS", 0.0)
+    monkeypatch.setattr(agent_list, "POINTER_HOLD_SECS", 0.0)
+    # The model always lists the user's own line.
+    monkeypatch.setattr(AgentSelection, "_list_entries", lambda self: self._machine_state.dashboard.all_agents.entries)
 
 
 @pytest.mark.parametrize("seed", RICH_SEEDS)

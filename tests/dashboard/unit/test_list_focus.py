@@ -189,7 +189,7 @@ async def test_cursor_follows_an_agent_that_gets_a_new_id(window):
 @pytest.mark.parametrize(
     ("before", "act", "changed"),
     [
-        pytest.param("* Working", lambda w: w.selection.lines._freeze_order_on_hover(), "web", id="pointing"),
+        pytest.param("* Working", lambda w: w.selection.lines._hold_rows_under_pointer(), "web", id="pointing"),
         pytest.param("* Working", lambda w: w.selection.toggle_mark(), "web", id="marking"),
         pytest.param("* Working", lambda w: w.selection.lines.move_by_lines(0), "api", id="stepping"),
         pytest.param("? make", ignore, "api", id="reading a need"),

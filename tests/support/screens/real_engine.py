@@ -99,9 +99,10 @@ class OpenDashboard(NamedTuple):
         return self.app.machine_state.find_agent_list_entry(handle).identity
 
     def line_of(self, handle: str) -> str:
-        """Return the rendered text of an agent's line in the list."""
-        y = self.lines.get_visible_row_of_line_key(self.id_of(handle))
-        return self.lines.render_line(y).text
+        """Return the rendered text of all the rows of an agent's entry in the list."""
+        key = self.id_of(handle)
+        top = self.lines.get_visible_row_of_line_key(key)
+        return "".join(self.lines.render_line(top + row).text for row in range(self.lines._row_keys.count(key)))
 
     async def until(self, condition: Callable[[], object], description: str = "") -> None:
         """Poll `condition` until it is true. On timeout, fail with the screen's contents."""

@@ -509,3 +509,13 @@ def test_terminal_is_already_set_up_for_an_agent_faster_than_its_capsule():
     """A mode that is set after the start comes too late, and may undo what the agent has just set."""
     done = subprocess.run([sys.executable, "-c", SLOW_STARTER], capture_output=True, check=True, timeout=60)
     assert done.stdout.split() == [b"iutf8"]
+
+
+def test_record_tells_that_the_exit_followed_a_key(row: CapsuleRow) -> None:
+    row.start_and_connect("sh", "-c", "read line").type("\n")
+    assert row.wait_for_end().ended_after_key
+
+
+def test_record_tells_that_the_exit_followed_no_key(row: CapsuleRow) -> None:
+    row.start("true")
+    assert not row.wait_for_end().ended_after_key

@@ -14,6 +14,7 @@ from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, 
 from sot_tui.engine.terminals.capsule.capsule_start import CapsuleStartFailure
 from sot_tui.engine.terminals.open_terminal import open_terminal_viewer
 from sot_tui.engine.terminals.row import TerminalPhase as Phase
+from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.simulated_engine import run_inline, settle
 from tests.terminals.rows.fake_capsules import bench, monitored
@@ -140,6 +141,22 @@ async def test_manual_restart_forgets_the_crashes_that_had_stopped_the_row(bench
     assert (row.crashed, row.ended) == (False, "")
     bench.started[-1].kill()
     assert await bench.poll(2) == 1
+
+
+@pytest.mark.parametrize(
+    ("agent", "ending", "is_ended_by_user"),
+    [
+        ("claude", {"ended_after_key": True}, True),
+        ("claude", {"ended_after_key": True, "exit": 130}, True),
+        ("claude", {"ended_after_key": True, "exit": 1}, False),
+        ("claude", {}, False),
+        ("none", {"ended_after_key": True}, False),
+    ],
+)
+async def test_agent_that_exits_cleanly_after_a_key_was_ended_by_the_user(bench, agent, ending, is_ended_by_user):
+    (await bench.create(agent=agent)).exit(**ending)
+    await bench.poll()
+    assert (ENDED_BY_USER in bench.row.ended) == is_ended_by_user
 
 
 @pytest.mark.parametrize(

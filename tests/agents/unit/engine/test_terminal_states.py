@@ -19,6 +19,7 @@ from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.reading import scan
+from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.values import EngineRole
 from sot_tui.wake import dialog
@@ -160,7 +161,12 @@ async def test_turn_counts_as_cut_off_if_its_agent_is_killed_or_restarted(scene,
 
 @pytest.mark.parametrize(
     ("secs", "ending", "is_cut_off"),
-    [(0.5, CLEAN_EXIT, False), (60, CLEAN_EXIT, True), (0.5, "it exited with 1", True)],
+    [
+        (0.5, CLEAN_EXIT, False),
+        (60, CLEAN_EXIT, True),
+        (0.5, "it exited with 1", True),
+        (60, f"{CLEAN_EXIT} ({ENDED_BY_USER})", False),
+    ],
 )
 async def test_command_that_quits_an_agent_is_no_turn(scene, monkeypatch, secs, ending, is_cut_off):
     terminal = await track(scene, monkeypatch)

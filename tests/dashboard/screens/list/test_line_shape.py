@@ -12,7 +12,7 @@ from tests.support.screens.night import TASKS, Night
 from tests.support.screens.scenes import Scene, open_scene, press
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 40), (200, 60)])
+@pytest.mark.parametrize("size", [(80, 24), (160, 40), (200, 60)])
 async def test_project_is_on_every_line_and_never_a_heading(size):
     activities = {"a": "! Done", "b": "+ Done", "c": "+ Done", "d": "* Editing"}
     projects = {"a": "shop", "b": "shop", "c": "bakery", "d": "bakery"}
@@ -53,7 +53,7 @@ async def test_result_keeps_its_word_when_main_moves():
     scene = Morning(tax="+ Done")
     scene.change_check("tax", has_base_moved=True)
     async with open_scene(scene) as opened:
-        assert rows_of(opened)[1].split()[1:5] == ["Task", "tax", "passed", "+16"]
+        assert opened.line_of("row:shop-wt-tax").replace("▌", "").split()[1:5] == ["Task", "tax", "passed", "+16"]
         assert "main has moved" in opened.widget_text("#result")
 
 
