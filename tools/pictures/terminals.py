@@ -18,7 +18,7 @@ _ORANGE = "38;2;215;119;87"
 _DIFF_STYLES = {"+": "48;2;24;66;36", "-": "48;2;92;34;44", " ": "39"}
 _DIFF_CELLS = 56
 _START_SIZE = (58, 25)
-"""That of a tile beside another. A terminal that is only looked at is never resized."""
+"""That of a tile beside another."""
 _CLEAR_SCREEN = "\x1b[H\x1b[2J"
 
 
