@@ -121,8 +121,10 @@ def _choose_narrow_heights(rows: Sequence[AgentListRow], height: int) -> list[in
     others = range(len(needs), len(rows))
 
     def grow(positions: Sequence[int], limit: int, free: int) -> None:
+        if free <= 0:
+            return
         growing = [at for at in positions if heights[at] < min(limit, rows[at].rows)]
-        for at in growing[: max(0, free)]:
+        for at in growing[:free]:
             heights[at] += 1
 
     grow(needs, 2, height - len(needs) - min(len(others), SCROLLED_ROWS))
@@ -156,6 +158,8 @@ class AgentListRowArranger:
             return rows
         needs = [row for row in rows if row.section is AgentListSection.NEEDS]
         rest = rows[len(needs) :]
+        if len(needs) <= height - SCROLLED_ROWS:
+            self._tops["needs"] = 0  # so that no entry of several rows is cut
         # The list must scroll. With the cursor on an agent that needs the user, it scrolls as a whole. Otherwise those
         # agents stay on top and the rest scrolls below them.
         if any(need.key == selected for need in needs):

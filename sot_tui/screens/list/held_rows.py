@@ -71,7 +71,7 @@ class HeldRows:
     def _update_row(self, row: AgentListRow, at: int, entries: Mapping[str, AgentListRow]) -> AgentListRow:
         if row.kind is ListRowKind.HEADING:
             keys = [key for key in self._list_keys_below_heading(at) if key in entries]
-            return row._replace(text=self._arranger.format_heading(row.section, keys))
+            return row._replace(text=self._arranger.format_heading(row.section, keys), hides_need=False)
         if row.kind is ListRowKind.FOLD:
             hidden = [entries[key] for key in row.hidden if key in entries]
             arrow = row.text[-1]
