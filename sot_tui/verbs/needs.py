@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 
+from sot_tui.agents.channels import blanks
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -101,6 +102,14 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     return ExitCode.OK
 
 
+def _list_marked_lines(need: dict[str, Any]) -> list[str]:
+    lines = need["text"].split("\n")
+    # A field's name comes before its value, and a value's further lines have a bar, so only a diff starts like this.
+    diff_start = next((index for index, line in enumerate(lines) if line.startswith("--- ")), None)
+    is_permission = need["kind"] == "permission"
+    return blanks.mark_blanks_in_request(lines, diff_start if is_permission else None, is_code=is_permission)
+
+
 def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
     """Yield the lines for one request: who asks, the quoted text, and each way to answer it."""
     sender = need["name"].replace(needs.REGISTRY_NAME, "the address book")
@@ -110,7 +119,7 @@ def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
         sender += f", sub-agent {need['subagent']}"
     kind = _KIND_LABELS.get(need["kind"], need["kind"])
     yield f"{need['id']}  {sender}: {kind}"
-    yield from (f"  > {line}".expandtabs(4) for line in need["text"].split("\n"))
+    yield from (f"  > {line}" for line in _list_marked_lines(need))
     yield from (f"  {choice['number']}  {choice['label']}" for choice in need["answers"])
     if need["several"]:
         yield "  1,2  Several of them"

@@ -84,6 +84,8 @@ class ParsedDialog(NamedTuple):
     """A `dialog.DialogKind` value; empty if unknown."""
     space_ticks: bool = False
     """The dialog is a multi-select in which Space toggles an option. Enter may submit it."""
+    exact_lines: tuple[str, ...] = ()
+    """For a permission, `lines` with every empty line of the command. `lines` identify the dialog, in any release."""
 
     @property
     def option_effects(self) -> tuple[str, ...]:
@@ -151,6 +153,7 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
         offer = offer._replace(space_ticks=True)
     return offer._replace(
         lines=_dedent_and_collapse_blank_lines(frame.lines),
+        exact_lines=_dedent(frame.lines) if kind is dialog.DialogKind.PERMISSION else (),
         body=body,
         is_truncated=cut,
         kind=kind.value if kind else "",
@@ -261,6 +264,10 @@ def _parse_dialog_buttons(screen: ScreenSnapshot, texts: Sequence[str]) -> Parse
     return None
 
 
+def _dedent(lines: Sequence[str]) -> tuple[str, ...]:
+    return tuple(textwrap.dedent("\n".join(lines)).strip("\n").split("\n"))
+
+
 def _dedent_and_collapse_blank_lines(lines: Sequence[str]) -> tuple[str, ...]:
     """Dedent the lines, and collapse consecutive empty lines."""
-    return tuple(re.sub(r"\n{3,}", "\n\n", textwrap.dedent("\n".join(lines))).strip("\n").split("\n"))
+    return tuple(re.sub(r"\n{3,}", "\n\n", "\n".join(_dedent(lines))).split("\n"))

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from sot_tui.agents import arguments
-from sot_tui.agents.channels import file_edits, request_form
+from sot_tui.agents.channels import blanks, file_edits, request_form
 from sot_tui.agents.prompts import attachments
 from sot_tui.agents.transcripts.reading import entries, logs
 from sot_tui.base import config, crash_log, jsonline, log_file, paths
@@ -70,6 +70,7 @@ LIMITS = {
     "Queued prompts": [queues.MAX_PROMPTS, queues.MAX_CHARS],
     "Extra arguments for an agent": [arguments.MAX_BYTES],
     "Request from an agent": [request_form.MAX_OPTIONS, request_form.MAX_CHARS],
+    "Blanks in a row, in a request": [blanks.MAX_BLANK_CELLS, blanks.MAX_BLANK_LINES],
     "Open requests of one agent": [hook_requests.MAX_REQUESTS_PER_AGENT],
     "File in a proposed edit": [file_edits.MAX_BYTES],
     "Answer in words": [requests.MAX_ANSWER_CHARS],
@@ -100,6 +101,7 @@ LIMITS = {
     "Recording given to `screen`": [screen_verb._FILE_LIMIT],
     "Record in a conversation's log": [logs.RECORD_BYTES],
     "Message in a conversation": [rendering.MARKDOWN_CHARS, entries.MESSAGE_CHARS],
+    "Tool call or its output in a conversation": [entries.TOOL_CHARS],
     "Hits of a conversation search": [CONVERSATIONS_LIMIT],
     "Tasks in finished work": [FINISHED_TASKS_LIMIT],
     "Changed file": [changes.MAX_FILE_BYTES],

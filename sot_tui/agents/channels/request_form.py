@@ -23,6 +23,8 @@ STOP = "No, and stop the turn"
 WHY_NOT = "No, and say what to do instead"
 OWN_WORDS = "Answer in your own words"
 DECLINED = "The user declined to answer."
+VALUE_BAR = "  | "
+"""Stands in front of each line of a value that has several."""
 
 MAX_OPTIONS = 8
 """One number key is reserved for a free-text answer."""
@@ -190,9 +192,9 @@ def format_name_value_lines(fields: Mapping[str, Any]) -> list[str]:
     for name, value in fields.items():
         lines = string_or_empty(value).split("\n")
         if len(lines) > 1:
-            output += [f"{name}:", *(f"  | {line}" for line in lines)]
+            output += [f"{name}:", *(VALUE_BAR + line for line in lines)]
         elif value is not None:
-            output.append(f"{name}: {lines[0]}")
+            output.append(f"{name}: {lines[0]}" if lines[0] else f"{name}:")
     return output
 
 

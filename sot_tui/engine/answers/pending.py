@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING
 from unicodedata import category
 
 from sot_tui.agents.channels.effects import NO_NUMBER
-from sot_tui.agents.channels.request_form import NO, PERMISSION, ReplyToAgentRequest, RequestForm, string_or_empty
+from sot_tui.agents.channels.request_form import (
+    MAX_CHARS,
+    NO,
+    PERMISSION,
+    ReplyToAgentRequest,
+    RequestForm,
+    string_or_empty,
+)
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
 from sot_tui.caller.replying import SentAnswer
@@ -68,7 +75,8 @@ class PendingRequest:
             channel=self.channel,
             since=self.since,
             kind=form.kind,
-            title=" ".join(form.title[:TEXT_LIMIT].split()),
+            # The white space goes first, or padding would push the end of a command out of the title.
+            title=" ".join(form.title[:MAX_CHARS].split())[:TEXT_LIMIT],
             lines=tuple(map(_escape_invisible_characters, form.lines)),
             options=tuple(map(_escape_invisible_characters, form.options)),
             free_text_meaning=form.words,

@@ -60,6 +60,8 @@ class TerminalDialogContent(ResultWithErrorField):
     """Whether the row's terminal is too small to show the whole dialog."""
     effects: tuple[str, ...] = ()
     """The effect of each key (`agents/channels/effects.py`); empty from an older engine."""
+    exact_lines: tuple[str, ...] = ()
+    """The text of a permission, if `lines` has only one of several empty lines in it. Empty from an older engine."""
 
     @classmethod
     def from_parsed(cls, dialog: ParsedDialog) -> TerminalDialogContent:
@@ -70,6 +72,7 @@ class TerminalDialogContent(ResultWithErrorField):
             labels=labels,
             cut=dialog.is_truncated,
             effects=dialog.option_effects,
+            exact_lines=() if dialog.exact_lines == dialog.lines else dialog.exact_lines,
         )
 
 

@@ -13,7 +13,8 @@ import json
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.agents.channels import effects
+from sot_tui.agents.channels import blanks, effects
+from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
 from sot_tui.agents.channels.request_form import NO, PERMISSION, QUESTION
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.values import KEYS
@@ -35,6 +36,7 @@ _OTHER_FIELDS_BYTES = 1000
 _ALERT_BYTES = 100
 _CODE = "0" * 32
 _ACTION_ID = "0" * 10
+_RULE_CELLS = 3
 MAX_BUTTONS = 3
 LABEL_CHARS = 40
 ASK_TO_ALLOW = "Allow…"
@@ -121,10 +123,7 @@ def build_push_content(
         for number, label in enumerate(request.options, 1)
         if label.strip() and not _LASTING.search(label) and not (on_screen and _OPENS_INPUT.match(label))
     }
-    lines = list(request.lines)
-    if on_screen:
-        without_borders = (line.strip(" │─╌") for line in lines)
-        lines = [line for line in without_borders if line]
+    lines = _list_marked_lines(request)
     option_effects = dict(
         enumerate(request.effects or map(effects.classify_option_effect_by_label, request.options), 1)
     )
@@ -153,6 +152,16 @@ def build_push_content(
             if option_effects.get(position) in {effects.CHOICE, effects.DENY}
         }
     return _build_question_push(request, _sanitize_and_join_lines(lines), options, envelope)
+
+
+def _list_marked_lines(request: PendingAgentRequest) -> list[str]:
+    """Return a request's text with its white space marked. A dialog's rules are shortened, to save space."""
+    if request.channel == KEYS:
+        lines = fit_dialog_frames(request.lines, _RULE_CELLS)
+        return list(blanks.mark_blanks_in_lines(lines, is_code=False))
+    diff_start = request.body_start if request.body_format == "diff" else None
+    is_code = request.kind == PERMISSION and request.body_format != "markdown"
+    return blanks.mark_blanks_in_request(request.lines, diff_start, is_code=is_code)
 
 
 def _build_question_push(

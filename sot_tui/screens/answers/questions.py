@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
@@ -146,11 +147,12 @@ def _classify_answer_option(request: PendingAgentRequest, index: int) -> str:
 
 def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
     """Build the question for a dialog in an agent's terminal. Every line is kept, as text or as an answer label."""
+    shown = replace(dialog, lines=dialog.exact_lines or dialog.lines)
     if dialog.labels:
-        lines = dialog.lines
+        lines = shown.lines
         labels = dialog.labels
     else:
-        lines, labels = _split_text_and_options(dialog)
+        lines, labels = _split_text_and_options(shown)
     known = dialog.effects or [effects.classify_option_effect_by_label(label.partition("\n")[0]) for label in labels]
     wordings = (confirmations.describe_lasting_answer(dialog.lines, label) for label in labels)
     answers = (*map(AnswerOption, dialog.keys, labels, known, wordings), AnswerOption(NO_KEY, NO, effects.DENY))

@@ -1,20 +1,23 @@
 """Pure functions that render a question to rows: its text as plain lines, a diff or Markdown, and its answers.
 
-Nothing is cut off: long lines wrap. Untrusted text is indented and never reaches the column of the answer keys.
+Nothing is cut off: long lines wrap, and white space is kept or marked (`agents/channels/blanks.py`). Untrusted text is
+indented and never reaches the column of the answer keys.
 """
 
 from __future__ import annotations
 
-import re
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from rich.cells import chop_cells
 from textual.content import Content
 
+from sot_tui.agents.channels import blanks
+from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
+from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, format_answer_key
+from sot_tui.screens.answers.code_lines import style_marks, wrap_code_line
 from sot_tui.screens.answers.edits import shorten_edit
 from sot_tui.screens.answers.questions import NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK
 
@@ -24,7 +27,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.answers.questions import AgentQuestion, AnswerOption
 
 _INDENT = " " * 4
-_FRAME = " ─╌╭╮╰╯"
 _KEY_STYLE = "b $state-blocked"
 _DIFF_COLOURS = {"+": "$state-done", "-": "$state-error"}
 
@@ -55,9 +57,17 @@ def render_question_text(
     body = question.lines[start:]
     if body_format == "diff":
         head, body = shorten_edit(request, question.project)
-    rendered += _render_plain_text(head[:1], room, "$state-blocked") + _render_plain_text(head[1:], room)
-    if body:
-        rendered += _render_diff(body, room, tinted=tinted) if body_format == "diff" else _render_markdown(body, room)
+    if question.is_from_screen:
+        head = fit_dialog_frames(head, room)
+    is_code = request.kind == PERMISSION
+    # Any line of a dialog may be code, but its blanks are the agent's layout.
+    wraps_as_code = is_code or question.is_from_screen
+    for lines, style in ((head[:1], "$state-blocked"), (head[1:], "")):
+        rendered += _render_plain_text(lines, room, style, is_code=is_code, wraps_as_code=wraps_as_code)
+    if body_format == "diff":
+        rendered += map(style_marks, _render_diff(body, room, tinted=tinted))
+    elif body:
+        rendered += _render_markdown(body, room)
     while rendered and not rendered[-1].plain.strip():
         rendered.pop()
     return tuple(RenderedQuestionLine(Content(_INDENT) + line) for line in rendered)
@@ -67,18 +77,29 @@ def _sanitize_line(line: str) -> str:
     return show.sanitize_long_line(line.replace("\n", "␊"))
 
 
-def _render_plain_text(lines: Sequence[str], room: int, style: str = "") -> list[Content]:
-    """Wrap plain text to `room` cells. No words are dropped, but horizontal rules and padding are shortened."""
+def _render_plain_text(
+    lines: Sequence[str], room: int, style: str = "", *, is_code: bool = False, wraps_as_code: bool = False
+) -> list[Content]:
+    """Wrap plain text to `room` cells. A value of several lines has its bar on every row, and is always code."""
     wrapped: list[str] = []
-    for line in map(_sanitize_line, lines):
-        # Drop the dialog's right border, and shorten long runs of padding.
-        short = re.sub(r"(?<=\S) {8,}", "    ", line.removesuffix("│")).rstrip()
-        wrapped += show.wrap_text(short if short.strip(_FRAME) else short[:room], room)
-    return [Content.styled(line, style) if style else Content(line) for line in wrapped]
+    for line in blanks.mark_blanks_in_lines(lines, is_code=is_code):
+        bar, text = blanks.split_off_margin(_sanitize_line(line))
+        if bar or wraps_as_code:
+            wrapped += (bar + row for row in wrap_code_line(text, room - len(bar)))
+        else:
+            wrapped += _wrap_prose(text, room)
+    return [style_marks(Content.styled(line, style) if style else Content(line)) for line in wrapped]
+
+
+def _wrap_prose(line: str, room: int) -> Iterator[str]:
+    """Wrap a line at its spaces. An indented one may be code, which the question quotes."""
+    is_indented = line.startswith((" ", blanks.TAB_MARK))
+    return wrap_code_line(line, room) if is_indented else show.wrap_text(line, room)
 
 
 def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[Content]:
     """Render a diff. Each row of a wrapped line repeats its `+` or `-`, so that it cannot be misread."""
+    lines = [_sanitize_line(line) for line in blanks.mark_blanks_in_lines(lines, is_diff=True)]
     # The indexes of the `---` and `+++` header lines. Only the `@@` after them tells them apart from changed lines.
     file_names = {
         index + offset
@@ -86,14 +107,14 @@ def _render_diff(lines: Sequence[str], room: int, *, tinted: bool) -> Iterator[C
         if (lines[index][:4], lines[index + 1][:4], lines[index + 2][:2]) == ("--- ", "+++ ", "@@")
         for offset in (0, 1)
     }
-    for index, line in enumerate(map(_sanitize_line, lines)):
-        sign = line[:1]
-        if index in file_names or sign not in {"+", "-", " "}:
-            yield from (Content.styled(part, "$faint") for part in show.wrap_text(line, room))
+    for index, line in enumerate(lines):
+        sign, code = blanks.split_off_margin(line, is_diff=True)
+        if index in file_names or not sign:
+            yield from (Content.styled(part, "$faint") for part in wrap_code_line(line, room))
             continue
         colour = _DIFF_COLOURS.get(sign)
-        for number, part in enumerate(chop_cells(line[1:], room - 2) or [""]):
-            text = f"{sign}{show.ELLIPSIS if number else ' '}{part}"
+        for part in wrap_code_line(code, room - 2):
+            text = f"{sign} {part}"
             if colour and tinted:
                 yield Content.styled(show.fit_to_width(text, room), f"on {colour} 11%").stylize(f"b {colour}", 0, 1)
             else:
@@ -136,7 +157,8 @@ def _render_option(
     checkbox = ""
     if answer.effect == TICK:
         checkbox = "[x] " if answer.key in ticks else "[ ] "
-    label = _sanitize_line(answer.label.replace("\n", " ") if is_dialog else answer.label)
+    label = answer.label.replace("\n", " ") if is_dialog else answer.label
+    label = _sanitize_line(blanks.mark_blanks(label, is_code=False))
     first, *others = show.wrap_text(label, room - len(checkbox))
     lines = [Content(checkbox + first), *(Content(" " * len(checkbox) + line) for line in others)]
     if answer.lasting_effect_note:

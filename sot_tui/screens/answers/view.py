@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 from textual.message import Message
 
+from sot_tui.agents.channels.blanks import CONTINUATION_MARK
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.answers import rows
@@ -28,7 +29,9 @@ _MIN_TEXT_ROWS = 2
 
 
 def _strip_white_space(row: RenderedQuestionLine) -> str:
-    return "".join(row.content.plain.split())
+    """Return a row's text without its white space, and without the bar and the mark that wrapping has added."""
+    before, mark, after = row.content.plain.partition(CONTINUATION_MARK)
+    return "".join((after if mark else before).split())
 
 
 class AgentQuestionView(show.SanitizedTextWidget):

@@ -276,7 +276,7 @@ async def test_picture_of_the_confirmation(svg, txt):
 
 def test_every_row_of_a_wrapped_diff_line_has_its_sign():
     shown = rendered(30, **EDIT | {"lines": ("Allow Write?", "+" + "-" * 50, "-old\x1b[2J")})
-    assert [line.strip()[:2] for line in shown[1:]] == ["+ ", "+…", "+…", "- "]
+    assert [line.strip()[:3] for line in shown[1:]] == ["+ -", "+ ↳", "+ ↳", "- o"]
     assert "\x1b" not in "".join(shown)
 
 
