@@ -191,9 +191,9 @@ async def test_search_steps_through_the_matches_and_unfolds_files(comm_home, rep
         await opened.pilot.press("slash", *"Needle")
         await wait_for_texts(opened, "1 of 1")
         await opened.pilot.press("left_square_bracket")
-        await wait_for_texts(opened, "No matches")
+        await wait_for_texts(opened, "None in the diff")
         await opened.pilot.press("escape")
-        await opened.until(lambda: opened.app.screen.focused is view and "No matches" not in opened.screen_text())
+        await opened.until(lambda: opened.app.screen.focused is view and "None in the diff" not in opened.screen_text())
 
 
 def leave_comments(folder):

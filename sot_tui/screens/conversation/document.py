@@ -25,7 +25,15 @@ from sot_tui.agents.transcripts.reading.entries import (
     normalize_for_search,
 )
 from sot_tui.screens.conversation.rendering import BLANK, EntryRenderer
-from sot_tui.screens.conversation.values import RenderOptions, Transcript, VisibleConversationLines
+from sot_tui.screens.conversation.values import (
+    NO_MORE_MATCHES,
+    NOT_FOUND,
+    NOT_SEARCHED,
+    SEARCHING,
+    RenderOptions,
+    Transcript,
+    VisibleConversationLines,
+)
 from sot_tui.screens.conversation.window import ConversationBlock, EntryKey, LoadedConversationRange
 
 if TYPE_CHECKING:
@@ -108,14 +116,19 @@ class ConversationDocument:
         self._is_following = False
         self._key = (0, 0)
         self._offset = 0
-        self._task = None
+        self._cancel_task()
 
     def go_to_end(self) -> None:
         """Scroll to the last message, and follow new messages as they arrive."""
         if self._window.has_later:
             self._window.reset_to_log_position(None)
         self._is_following = True
-        self._task = None
+        self._cancel_task()
+
+    def _cancel_task(self) -> None:
+        if self._task is not None:
+            self._task = None
+            self._search_state = ""
 
     def set_all_tool_calls_unfolded(self, *, unfolded: bool) -> None:
         self._window.set_all_tool_calls_unfolded(unfolded=unfolded)
@@ -143,8 +156,9 @@ class ConversationDocument:
     def go_to_next_match(self, direction: int) -> None:
         """Scroll to the next search match if `direction` is 1, or to the previous one if it is -1."""
         if self._query and self._task is None:
-            self._task = self._find_next_match(direction)
-            self._search_state = "Searching …"
+            # Without a match to go on from, the whole log is searched from its end.
+            self._task = self._find_next_match(direction if self._match else -1)
+            self._search_state = SEARCHING
 
     def _find_next_match(self, direction: int) -> _Steps[None]:
         log = self._window.log
@@ -159,7 +173,7 @@ class ConversationDocument:
                 self._show_match(key, further[0])
                 return
             page = yield from _retry_until_page_is_ready(partial(log.read_page_after, key[0]))
-        while key is not None or direction < 0:
+        while True:
             for entry in page.entries[::direction]:
                 is_further = key is None or (entry.key > key if direction > 0 else entry.key < key)
                 if (
@@ -175,7 +189,7 @@ class ConversationDocument:
             page = yield from _retry_until_page_is_ready(
                 partial(log.read_next_page_for_search, position, direction, self._query)
             )
-        self._search_state = "No more matches" if self._match else "No matches"
+        self._search_state = NO_MORE_MATCHES if self._match else NOT_FOUND
 
     def _show_entry(self, entry: TranscriptEntry, direction: int) -> _Steps[bool]:
         """Scroll to the search match in a conversation entry. Return False if the entry is hidden as a duplicate."""
@@ -257,9 +271,9 @@ class ConversationDocument:
             self._task = None
             self._match = None
             self._visible = []
-            self._search_state = ""
+            self._search_state = NOT_SEARCHED if self._query else ""
             if isinstance(error, LogReplacedError):
-                return VisibleConversationLines(is_partial=True)
+                return VisibleConversationLines(search_state=self._search_state, is_partial=True)
             if isinstance(error, FileNotFoundError):
                 return self._build_frame_showing_only_notice("Its log is missing.")
             return self._build_frame_showing_only_notice(f"Its log cannot be read: {error.strerror}.")
@@ -292,7 +306,7 @@ class ConversationDocument:
         is_partial = not is_complete or (self._task is not None and not is_waiting)
         if not window.blocks:
             return (
-                VisibleConversationLines(is_partial=True)
+                VisibleConversationLines(search_state=self._search_state, is_partial=True)
                 if is_partial
                 else self._build_frame_showing_only_notice(self._explain_lack_of_messages())
             )
@@ -315,7 +329,7 @@ class ConversationDocument:
         return UNKNOWN_FORMAT_NOTICE if is_unknown else EMPTY_NOTICE
 
     def _build_frame_showing_only_notice(self, text: str) -> VisibleConversationLines:
-        state = "No matches" if self._query else ""
+        state = NOT_SEARCHED if self._query and text == UNKNOWN_FORMAT_NOTICE else self._search_state
         return VisibleConversationLines(
             tuple(self._renderer.render_message(TranscriptEntry(NOTE, text))), search_state=state
         )

@@ -18,6 +18,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import DashboardState, MachineState
 
+SEARCHING = "Searching …"
+NO_MORE_MATCHES = "No more matches"
+NOT_FOUND = "Not found; tool output is not searched"
+NOT_SEARCHED = "The conversation could not be searched"
+
 
 class Transcript(NamedTuple):
     """Identifies a conversation to show, and the position to open it at."""

@@ -18,7 +18,7 @@ from textual.widget import Widget
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
-from sot_tui.screens.conversation.values import RenderOptions, Transcript, VisibleConversationLines
+from sot_tui.screens.conversation.values import SEARCHING, RenderOptions, Transcript, VisibleConversationLines
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
@@ -102,6 +102,8 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self._is_stale = False
         self._is_updating = False
         self._is_preloaded = False
+        self._is_search_queued = False
+        """Whether `frame` is older than the last search command."""
         self._role_styles: dict[str, Style] = {}
         self._poll_timer: Timer | None = None
 
@@ -111,6 +113,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             self.transcript = transcript
             self._document = None
             self._commands = []
+            self._is_search_queued = False
             self._close_remote_log()
             if transcript and transcript.remote_client:
                 self._remote = RemoteTranscriptReader(
@@ -176,6 +179,9 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
                     self._document = document
                     self._is_stale |= frame.is_partial
                     self._display_frame(frame)
+                    if self._is_search_queued and not self._commands:
+                        self._is_search_queued = False
+                        self.post_message(self.Changed())
         finally:
             self._is_updating = False
 
@@ -298,10 +304,17 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
             lambda document: document.set_all_tool_calls_unfolded(unfolded=unfolded)
         )
 
+    @property
+    def search_state(self) -> str:
+        """What to tell the user about the search. It is empty at a match."""
+        return SEARCHING if self._is_search_queued else self.frame.search_state
+
     def search(self, query: str) -> None:
         """Search the conversation for `query`, and scroll to its last match. An empty query ends the search."""
+        self._is_search_queued = self.transcript is not None
         self._queue_commands_and_request_redraw(lambda document: document.search(query))
 
     def go_to_next_match(self, direction: int) -> None:
         """Scroll to the next search match if `direction` is 1, or to the previous one if it is -1."""
+        self._is_search_queued = self.transcript is not None
         self._queue_commands_and_request_redraw(lambda document: document.go_to_next_match(direction))

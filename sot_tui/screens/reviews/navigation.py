@@ -196,7 +196,8 @@ class DiffSearchBar(Horizontal):
         ]
 
     def _show_match(self, matches: list[tuple[int, int]], index: int) -> None:
-        count = "No matches" if self.field.value else ""
+        # The page above the diff and the unchanged lines that are folded away are not searched.
+        count = "None in the diff" if self.field.value else ""
         if matches:
             self._go_to(*matches[index % len(matches)])
             count = f"{index % len(matches) + 1:,} of {len(matches):,}"

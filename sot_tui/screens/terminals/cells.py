@@ -29,7 +29,7 @@ from sot_tui.wake.cells import NAMED_COLORS, PLAIN
 from sot_tui.wake.passthrough import sanitize_link
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Sequence
 
     from rich.console import Console
 
@@ -205,18 +205,6 @@ def get_row_text_and_character_columns(row: Sequence[Cell]) -> tuple[str, list[i
         text.append(cell.data)
         columns += [column] * len(cell.data)
     return "".join(text), columns
-
-
-def find_search_matches_in_row(row: Sequence[Cell], query: str) -> Iterable[tuple[int, int]]:
-    """Yield the start and end columns of each case-insensitive match in a row. `query` must be lower case."""
-    text, columns = get_row_text_and_character_columns(row)
-    lowered = text.lower()
-    if len(lowered) != len(text):  # lower-casing changed the length, so the columns would be wrong
-        lowered = text
-    at = lowered.find(query)
-    while at >= 0:
-        yield columns[at], columns[at + len(query) - 1] + 1
-        at = lowered.find(query, at + len(query))
 
 
 class UnderlineStyleFilter(LineFilter):

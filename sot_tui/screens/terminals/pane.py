@@ -108,6 +108,8 @@ class AgentPane(Horizontal):
             self.view,
             self.conversation,
             shows_conversation=lambda: self.shows_conversation,
+            can_switch_view=self._can_search_switch_view,
+            switch_view=self._switch_view_for_search,
             show_error=self._show_error_for_shown_machine,
         )
         self.search_field = self._search_line.field
@@ -470,3 +472,17 @@ class AgentPane(Horizontal):
 
     def handle_search_key(self, key: str) -> bool:
         return self._search_line.handle_search_key(key)
+
+    def _can_search_switch_view(self) -> bool:
+        """Return whether the agent has a conversation behind its terminal, and nothing holds the pane to either."""
+        entry = self._entry
+        if entry is None or entry.agent.row is None or self._machine_state.outage:
+            return False
+        if self.view.is_typing or self._prefers_conversation or entry.agent.is_resting:
+            return False
+        return transcript_for_agent(self._machine_state.dashboard, entry) is not None
+
+    def _switch_view_for_search(self, *, to_conversation: bool) -> None:
+        """Show the conversation as scrolling up does, so that the same keys lead back to the terminal."""
+        self._agent_scrolled_into_conversation = self._entry.identity if self._entry and to_conversation else ""
+        self._choose_view_and_redraw()

@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+from itertools import chain, count, repeat
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.terminals import cells
+from sot_tui.base.errors import SotError
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS, TerminalDisplay
-from sot_tui.screens.terminals.search_matches import SearchResults, TerminalSearchMatch
+from sot_tui.screens.terminals.search_matches import SearchedRow, SearchResults, SearchScope, find_matches
 
 if TYPE_CHECKING:
-    from sot_tui.screens.terminals.wrapping import CellRow
+    from collections.abc import Iterable, Sequence
+
+    from sot_tui.engine.client import Cell
+
+
+def _number_rows(rows: Iterable[Sequence[Cell]], wrapped: Iterable[int], start: int) -> list[SearchedRow]:
+    """`wrapped` is empty for a terminal that an old release has started."""
+    return list(map(SearchedRow, count(start), rows, chain(wrapped, repeat(0))))
 
 
 class SearchableTerminalDisplay(TerminalDisplay):
@@ -18,54 +26,79 @@ class SearchableTerminalDisplay(TerminalDisplay):
     @property
     def match_number_and_total(self) -> tuple[int, int]:
         """The number of the current search match, counted from 1, and the total number of matches."""
-        return self._search_results.current + 1, len(self._search_results.matches)
+        results = self._search_results
+        number = results.starts.index(results.current) + 1 if results.current >= 0 else 0
+        return number, len(results.starts)
+
+    @property
+    def search_scope(self) -> SearchScope | None:
+        """What the last search has covered. None while it runs, and once a new width has voided its results."""
+        return self._search_results.scope
+
+    def is_text_on_screen(self, query: str) -> bool:
+        return any(find_matches(self._list_screen_rows(), query))
 
     async def search(self, query: str) -> None:
-        """Search the scrollback and the screen, and scroll to the last match."""
+        """Search the scrollback and the screen, and scroll to the last match.
+
+        Raises SotError if the scrollback cannot be read. The screen has then been searched all the same.
+        """
         self._search_results = SearchResults()
-        lowered = query.lower()
-        if lowered and self._screen is not None:
-            rows = await self._fetch_all_rows()
-            self._search_results = SearchResults(
-                TerminalSearchMatch(row_index, start, end)
-                for row_index, row in rows
-                for start, end in cells.find_search_matches_in_row(row, lowered)
-            )
-        matches = self._search_results.matches
-        if matches:
-            await self._show_match(len(matches) - 1)
-        else:
-            self.repaint()
-            self.post_message(self.Changed())
+        if query:
+            try:
+                history = await self._fetch_scrollback_rows()
+            except SotError:
+                self._search_results = SearchResults(find_matches(self._list_screen_rows(), query), SearchScope.SCREEN)
+                await self._show_last_match()
+                raise
+            matches = find_matches(history + self._list_screen_rows(), query)
+            self._search_results = SearchResults(matches, self._determine_scope(history))
+        await self._show_last_match()
 
     async def go_to_next_match(self, offset: int) -> None:
         """Move `offset` matches forward or back, wrapping around at the ends."""
-        results = self._search_results
-        if results.matches:
-            await self._show_match((results.current + offset) % len(results.matches))
+        number, total = self.match_number_and_total
+        if total:
+            await self._show_match(self._search_results.starts[(number - 1 + offset) % total])
 
     def end_search(self) -> None:
         """Remove the search highlights."""
         self._search_results = SearchResults()
         self.repaint()
 
-    async def _fetch_all_rows(self) -> list[tuple[int, CellRow]]:
-        """Return every row of the scrollback and the screen, with its row index."""
+    def _determine_scope(self, history: Sequence[SearchedRow]) -> SearchScope:
+        if self._screen is None:
+            return SearchScope.NOTHING
+        if self._viewer is None or self._screen.alternate:
+            return SearchScope.SCREEN
+        return SearchScope.EVERYTHING if len(history) >= self._screen_start else SearchScope.RECENT_ROWS
+
+    async def _show_last_match(self) -> None:
+        starts = self._search_results.starts
+        if starts:
+            await self._show_match(starts[-1])
+        else:
+            self.repaint()
+            self.post_message(self.Changed())
+
+    def _list_screen_rows(self) -> list[SearchedRow]:
+        screen = self._screen
+        return _number_rows(screen.rows, screen.wrapped, self._screen_start) if screen else []
+
+    async def _fetch_scrollback_rows(self) -> list[SearchedRow]:
         viewer = self._viewer
-        rows: list[tuple[int, CellRow]] = []
-        if viewer is not None:
-            next_index = 0
-            while True:
-                history = await viewer.read_scrollback(next_index, HISTORY_BATCH_ROWS)
-                self._history_start = history.first
-                self._screen_start = history.total
-                rows += enumerate(history.rows, history.start)
-                next_index = history.start + len(history.rows)
-                if not history.rows or next_index >= history.total:
-                    break
-        if self._screen is not None:
-            rows += enumerate(self._screen.rows, self._screen_start)
-        return rows
+        rows: list[SearchedRow] = []
+        if viewer is None:
+            return rows
+        next_index = 0
+        while True:
+            history = await viewer.read_scrollback(next_index, HISTORY_BATCH_ROWS)
+            self._history_start = history.first
+            self._screen_start = history.total
+            rows += _number_rows(history.rows, history.wrapped, history.start)
+            next_index = history.start + len(history.rows)
+            if not history.rows or next_index >= history.total:
+                return rows
 
     def _is_row_in_view(self, row_index: int) -> bool:
         self._arrange_lines()

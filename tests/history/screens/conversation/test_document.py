@@ -132,7 +132,17 @@ def test_search_finds_matches_that_are_pages_apart_in_both_directions(path):
     no_more = "No more matches"
     assert found == [fed, foal, "a Big zebra", no_more, foal, fed, no_more]
     document.search("okapi")
-    assert match(document) == "No matches"
+    assert match(document) == values.NOT_FOUND
+    append(path, answer("an okapi"))
+    document.go_to_next_match(1)
+    assert match(document) == "an okapi"
+
+
+def test_search_that_a_jump_has_cancelled_is_not_said_to_go_on(path):
+    document = opened(path, turns(20))
+    document.search("okapi")
+    document.go_to_start()
+    assert not settled(document).search_state
 
 
 @pytest.mark.parametrize("tick", [0.0, 0.03])
