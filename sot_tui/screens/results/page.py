@@ -6,6 +6,7 @@ The review shows it above the diff, and the pane beside the list shows its start
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
@@ -50,6 +51,9 @@ _LABEL_CELLS = 13
 _LABELS_BESIDE_FROM = 54
 """On a narrower page, a label takes a row above its text."""
 _MAX_PAGE_CELLS = 110
+_MAX_PREFACE_ROWS = 6
+_PAGE_ROWS_PER_PREFACE_ROW = 6
+"""The failure and the prompt above the answer each take at most a sixth of the visible rows."""
 _EXCHANGE_PARTS = 2
 """A prompt and its answer."""
 _CHECK_STEPS = {
@@ -60,6 +64,16 @@ _CHECK_STEPS = {
 }
 
 
+class PartRole(Enum):
+    """What a part is to the top of a page on the screen, which must have the answer in sight."""
+
+    OBSTACLE = auto()
+    FAILURE = auto()
+    PROMPT = auto()
+    ANSWER = auto()
+    OTHER = auto()
+
+
 class PagePart(NamedTuple):
     """One section of a page. Its text is untrusted, and a part without any is left out."""
 
@@ -67,6 +81,7 @@ class PagePart(NamedTuple):
     text: str
     style: str = ""
     is_markdown: bool = False
+    role: PartRole = PartRole.OTHER
 
 
 class TaskPage:
@@ -120,7 +135,7 @@ class TaskPage:
         now = machine.now()
         exchanges = _list_exchanges(line, self._exchanges if is_read else [])
         return [
-            _describe_obstacle(fleet, line, now),
+            _describe_obstacle(fleet, line, now)._replace(role=PartRole.OBSTACLE),
             *exchanges[:_EXCHANGE_PARTS],
             PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
             PagePart("After mail", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True),
@@ -172,11 +187,15 @@ def _list_exchanges(line: AgentListEntry, exchanges: Sequence[Exchange]) -> list
     for number, exchange in enumerate(reversed(exchanges)):
         failure = describe_failure_in_prompt(exchange.prompt)
         if failure:
-            parts.append(PagePart("Sent back", failure, "second"))
+            prompt = PagePart("Sent back", failure, "second")
         else:
             own_words = exchange.prompt.partition(CONTEXT_START)[0]
-            parts.append(PagePart("At first" if number else "You asked", own_words, "second"))
-        parts.append(PagePart(line.label.kind or "Answer", remove_keyword(exchange.answer), is_markdown=True))
+            prompt = PagePart("At first" if number else "You asked", own_words, "second")
+        answer = PagePart(line.label.kind or "Answer", remove_keyword(exchange.answer), is_markdown=True)
+        if number:
+            parts += [prompt, answer]
+        else:
+            parts += [prompt._replace(role=PartRole.PROMPT), answer._replace(role=PartRole.ANSWER)]
     return parts
 
 
@@ -230,7 +249,8 @@ def _describe_check(line: AgentListEntry) -> PagePart:
         return PagePart("Check", _CHECK_STEPS[check.step], "second")
     verdict = describe_check_in_full(check, task).removeprefix("check ") or "nothing to merge"
     if needs_a_look(check, task):
-        return PagePart("Check", verdict, "removed")
+        role = PartRole.FAILURE if check.state is CheckState.FAILED else PartRole.OTHER
+        return PagePart("Check", verdict, "removed", role=role)
     return PagePart("Check", verdict, "added" if check.state is CheckState.PASSED else "second")
 
 
@@ -265,6 +285,44 @@ def _propose_predecessors(fleet: Fleet, line: AgentListEntry, answer: str, now: 
     key = key_label_for("target", KeyContext.CHANGES)
     text = f"In the review, {key} lets it go on from {names}. They then land together."
     return PagePart("Next", text if proposed else "", "second")
+
+
+def lay_out_page_for_screen(parts: Iterable[PagePart], width: int, height: int) -> list[PageRow]:
+    """Return the rows of a task's page, with the start of the answer among the first `height`.
+
+    A failed check and the prompt stand above the answer. One that is too long for that is cut, and follows in full.
+    """
+    filled = [part for part in parts if part.text.strip()]
+    if not any(part.role is PartRole.ANSWER for part in filled):
+        return lay_out_page(filled, width)
+    max_rows = max(1, min(_MAX_PREFACE_ROWS, height // _PAGE_ROWS_PER_PREFACE_ROW))
+    rows = lay_out_page((part for part in filled if part.role is PartRole.OBSTACLE), width)
+    below = [part for part in filled if part.role is not PartRole.OBSTACLE]
+    for failure in [part for part in below if part.role is PartRole.FAILURE]:
+        start = _cut_part(failure, width, max_rows)
+        rows += lay_out_page([start], width)
+        if start == failure:
+            below.remove(failure)
+    for prompt in [part for part in below if part.role is PartRole.PROMPT]:
+        start = _cut_part(prompt, width, max_rows)
+        rows += lay_out_page([start], width)
+        below.remove(prompt)
+        if start != prompt:
+            below.append(prompt._replace(label="Full prompt"))
+    return rows + lay_out_page(below, width)
+
+
+@lru_cache(16)
+def _cut_part(part: PagePart, width: int, max_rows: int) -> PagePart:
+    """Return a part whose text takes at most `max_rows` rows. If it is cut, it ends with an ellipsis."""
+    width = min(width, _MAX_PAGE_CELLS)
+    cells = max(1, width if width < _LABELS_BESIDE_FROM else width - _LABEL_CELLS)
+    rows = [row[0].text for row in _render_text(part, cells)]
+    if len(rows) <= max_rows:
+        return part
+    *kept, last = rows[:max_rows]
+    last = show.fit_to_width(f"{last} {show.ELLIPSIS}".lstrip(), cells)
+    return part._replace(text="\n".join((*kept, last)))
 
 
 def lay_out_page(parts: Iterable[PagePart], width: int) -> list[PageRow]:

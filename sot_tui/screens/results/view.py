@@ -9,7 +9,7 @@ from textual.content import Content
 
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
-from sot_tui.screens.results.page import PageRow, TaskPage, lay_out_page
+from sot_tui.screens.results.page import PageRow, TaskPage, lay_out_page_for_screen
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
@@ -55,7 +55,7 @@ class TaskResultView(show.SanitizedTextWidget):
             return
         machine, line, width, max_rows = self._shown
         parts = (*self._page.list_parts(machine, line), *self._page.list_closing_parts(machine, line))
-        rows = lay_out_page(parts, width)[:-1]
+        rows = lay_out_page_for_screen(parts, width, max_rows)[:-1]
         shown = [_convert_row(row) for row in rows[:max_rows]]
         if len(rows) > max_rows:
             shown[-1] = show.make_sanitized_content(f"{show.ELLIPSIS} {key_label_for('changes')} reads on", "$faint")

@@ -55,9 +55,13 @@ class DiffFolding:
             changed = (at for at, item in rows if item.sign in "+-")
             target = view.find_screen_row_of_diff_line(first, next(changed, HEADER_ROW))
             # A page is read from its top, so the cursor must not scroll that away.
-            if spot or not view.page or target < view.app.size.height - _OTHER_ROWS:
+            if view.page and (view.keeps_top_in_view or not spot):
+                view.keeps_top_in_view = True
+                is_in_sight = target < view.app.size.height - _OTHER_ROWS
+                if not view.scroll_offset.y:  # otherwise the user has turned the wheel
+                    view.follow_moved_row(target if is_in_sight else 0)
+            else:
                 view.move_cursor(target, len(view.screen_rows))
-            view.keeps_top_in_view = bool(view.page) and not spot
 
     def apply(self) -> None:
         """Tell the view which files are folded, and why."""

@@ -23,7 +23,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, OPENING, WIDE_FROM, BaseScreen
 from sot_tui.screens.list import accepted
 from sot_tui.screens.merges.opening import open_merge_dialog
-from sot_tui.screens.results.page import lay_out_page
+from sot_tui.screens.results.page import lay_out_page, lay_out_page_for_screen
 from sot_tui.screens.reviews import editor_command, header
 from sot_tui.screens.reviews.availability import ReviewAvailability
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
@@ -328,7 +328,7 @@ class ChangesScreen(BaseScreen[None]):
             if failure.start_reading(entry):
                 self._read_failure(entry)
             parts = (*page.list_parts(self.machine_state, entry), failure.describe(entry))
-            rows = lay_out_page(parts, self._page_width)
+            rows = lay_out_page_for_screen(parts, self._page_width, self.app.size.height)
         else:
             return
         if rows != self.diff.page:
@@ -395,7 +395,7 @@ class ChangesScreen(BaseScreen[None]):
     def on_resize(self) -> None:
         if self._layout_width != self.app.size.width:
             self._rewrap_diff()
-            self.refresh_on_clock_tick()
+        self.refresh_on_clock_tick()
 
     def _rewrap_diff(self) -> None:
         self._layout_width = self.app.size.width
