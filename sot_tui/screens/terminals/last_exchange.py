@@ -80,7 +80,7 @@ class LastExchange:
     def is_loading(self, entry: AgentListEntry) -> bool:
         return self._dashboard.get_machine(entry) in self._listing.pending
 
-    def format_line(self, entry: AgentListEntry, width: int) -> Content:
+    def format_line(self, entry: AgentListEntry, width: int, *, names_key: bool) -> Content:
         """Return a line such as "To Signer: Done. · 9m · m read", or nothing if no exchange is known."""
         address = entry.agent.address
         machine = self._dashboard.get_machine(entry)
@@ -92,7 +92,7 @@ class LastExchange:
         age = show.format_age(exchange.message.sent_at or None, machine.now())
         end = Content.styled(f" · {age}", "$faint")
         key = actions.format_primary_key(actions.find_action(actions.KeyContext.AGENTS, "messages"))
-        if key and self._does_key_open(entry, exchange):
+        if names_key and key and self._does_key_open(entry, exchange):
             end += Content.assemble((" · ", "$faint"), (key, "b $second"), (" read", "$faint"))
         room = max(1, width - end.cell_length)
         partner = _name_partner(self._get_book(machine), exchange, address, room // 2)

@@ -421,7 +421,7 @@ class AgentPane(Horizontal):
         line = self._exchange_line
         exchange = self._last_exchange
         entry = self._entry_with_mail
-        if exchange is None or entry is None or self.view.is_typing:
+        if exchange is None or entry is None or (self.view.is_typing and not self._bottom_panel.display):
             line.display = False
             return
         if self._is_watched:
@@ -450,7 +450,7 @@ class AgentPane(Horizontal):
         entry = self._entry_with_mail
         if self._last_exchange is None or entry is None:
             return Content("")
-        return self._last_exchange.format_line(entry, width - _PADDING)
+        return self._last_exchange.format_line(entry, width - _PADDING, names_key=not self.view.is_typing)
 
     def _draw_divider(self, thick_rows: range) -> None:
         """Draw the line at the pane's left edge. `thick_rows` are rows of the window."""

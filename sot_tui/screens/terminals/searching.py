@@ -110,8 +110,6 @@ class SearchableTerminalDisplay(TerminalDisplay):
         row_index = self._search_results.matches[index].row_index
         if not self._is_row_in_view(row_index):
             await self._scroll_to_row(row_index - self.size.height // 2)
-            if not self._is_row_in_view(row_index):  # the rows above it are wrapped
-                await self._scroll_to_row(row_index)
             return
         if self._scroll_top is not None and self._viewer is not None:
             # The previous search may have scrolled here, and been cancelled before the rows to show had arrived.

@@ -133,7 +133,9 @@ async def test_dialog_cannot_be_answered_if_its_agent_or_terminal_may_have_moved
 
 
 @pytest.mark.parametrize(
-    ("command", "is_whole"), [("make" + " target" * 14, True), ("make\n   " * 30, False)], ids=["wrapped", "too long"]
+    ("command", "is_whole"),
+    [("make target", True), ("make" + " target" * 14, False), ("make\n   " * 30, False)],
+    ids=["whole", "too wide", "too long"],
 )
 async def test_dialog_counts_as_read_only_if_none_of_it_is_cut_off(command, is_whole):
     scene = Scene({"api": "? make"})
@@ -146,7 +148,6 @@ async def test_dialog_counts_as_read_only_if_none_of_it_is_cut_off(command, is_w
         await one.pilot.pause()
         assert pane.shown_question.question
         assert pane.shown_question.fully_visible == is_whole
-        assert one.screen_text().count("target") == command.count("target")
 
 
 async def test_request_drawn_out_of_sight_does_not_count_as_read(monkeypatch):

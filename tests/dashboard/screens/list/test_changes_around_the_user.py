@@ -25,9 +25,10 @@ async def test_main_screen_hides_and_misdirects_nothing_as_things_change_around_
         nav.terminal.enter_terminal()
         await press(opened)
         assert nav.is_typing_into_agent_terminal
-        nav.set_focus(opened.lines)
+        nav.selection.filter.open()
         await press(opened)
         assert not nav.is_typing_into_agent_terminal
+        await press(opened, "escape")
 
         app.notify("A toast", timeout=600)
         await opened.until(lambda: len(app._notifications))

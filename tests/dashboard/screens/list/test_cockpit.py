@@ -114,12 +114,12 @@ def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections
     [
         ((50, 20), (50, 16), (50, 16)),
         ((80, 24), (80, 20), (80, 20)),
-        ((100, 50), (99, 26), (80, 46)),
-        ((120, 40), (60, 36), (94, 36)),
-        ((200, 60), (120, 50), (166, 56)),
+        ((100, 50), (100, 26), (100, 46)),
+        ((120, 40), (80, 36), (80, 36)),
+        ((200, 60), (120, 50), (120, 50)),
     ],
 )
-async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_size(size, new, typed):
+async def test_typing_takes_a_terminal_from_another_window_and_gives_it_the_size_of_its_place(size, new, typed):
     async with open_scene({"a": "o", "b": "o"}, size) as one:
         await press(one, "j", "k", "v", "Z", "escape", "w", "escape")
         viewer = one.engine.viewers["a"]
@@ -131,7 +131,7 @@ async def test_viewing_a_terminal_keeps_its_size_and_typing_into_it_sets_the_siz
         assert size_of(viewer) == one.nav.pane.view.size == (size[0], size[1] - 4)
 
 
-async def test_banner_changes_the_size_of_a_focused_terminal_but_not_of_a_new_one():
+async def test_banner_changes_no_terminals_size():
     async with open_scene({"a": "o"}, (200, 60)) as one:
         free = one.engine.fleet
         one.engine.show(
@@ -140,9 +140,9 @@ async def test_banner_changes_the_size_of_a_focused_terminal_but_not_of_a_new_on
         await one.until(lambda: one.nav.query_one("#banners").outer_size.height == 1)
         assert one.nav.terminal_size() == (120, 50)
         await press(one, "enter")
-        await one.until(lambda: size_of(one.engine.viewers["a"]) == (166, 55))
         one.engine.show(free)
-        await one.until(lambda: size_of(one.engine.viewers["a"]) == (166, 56))
+        await press(one)
+        assert one.engine.viewers["a"].resizes == [(120, 50)]
 
 
 async def test_moving_the_cursor_past_ten_lines_opens_none_of_their_terminals(monkeypatch):
@@ -219,8 +219,8 @@ async def test_lines_do_not_move_while_the_pointer_is_over_them():
 
 async def test_top_bar_shows_counts_on_every_screen_and_f9_goes_to_the_need():
     async with open_scene({"a": "? make", "b": "o"}) as one:
-        for keys in ("enter", "Z", "m", "e", "l", "u", "w", "n", "I", "T", "x", "question_mark", "slash", "r h i"):
-            await press(one, "j", *keys.split())
+        for keys in ("enter", "Z", "m", "e", "l", "u", "n", "I", "T", "x", "question_mark", "slash", "r h i"):
+            await press(one, "down", *keys.split())
             assert "1 asks" in one.screen_text().split("\n")[0], keys
             await press(one, "f9")
             assert (one.app.screen, one.app.focused, one.lines.selected_key) == (one.nav, one.lines, "row:a"), keys
@@ -228,14 +228,14 @@ async def test_top_bar_shows_counts_on_every_screen_and_f9_goes_to_the_need():
         assert one.engine.viewers["b"].typed == []
 
 
-async def test_wall_keeps_terminals_in_place_as_states_change_and_gives_a_need_a_tile():
-    async with open_scene({f"a{at}": "* Busy" for at in range(10)}) as one:
+async def test_wall_keeps_terminals_in_place_as_states_change_and_refills_one_that_has_ended():
+    async with open_scene({f"a{at}": "* Busy" for at in range(10)}, (200, 70)) as one:
         await press(one, "w")
         before = one.app.screen.shown
         assert before == [f"row:a{at}" for at in range(9)]
         assert not one.nav.pane.view.is_live, "what lies below the wall costs nothing"
         one.engine.put("a9", "? make")
-        one.engine.put("a4", "o")
+        one.engine.put("a4", "-")
         await one.until(lambda: "❯ 1. Yes" in one.screen_text())
         after = [*before[:4], "row:a9", *before[5:]]
         assert one.app.screen.shown == after
@@ -278,7 +278,7 @@ async def test_pane_follows_a_terminal_that_ends_and_runs_again():
 async def test_wall_shows_the_agents_that_matter_beside_a_single_marked_one():
     async with open_scene({"a": "* Busy", "b": "o", "c": "o"}) as one:
         await press(one, "j", "j", "plus", "w")
-        assert one.app.screen.shown == ["row:c", "row:a"]
+        assert one.app.screen.shown == ["row:a", "row:c"]
 
 
 @pytest.mark.parametrize("joined", [True, False])

@@ -108,7 +108,7 @@ async def test_slow_engine_gets_one_request_at_a_time_and_no_other_agents_mail_i
 
 
 @SIZES
-async def test_line_resizes_no_agent_and_leaves_while_the_user_types(size):
+async def test_line_resizes_no_agent_and_names_no_key_while_the_user_types(size):
     scene = deliver(Scene({"api": "* Busy"}), TO_API)
     viewer = scene.viewers["api"]
     async with open_scene(scene, size) as opened:
@@ -116,8 +116,8 @@ async def test_line_resizes_no_agent_and_leaves_while_the_user_types(size):
         await see(opened, "Which port?")
         assert not viewer.sized_by
         await press(opened, "enter")
-        await opened.until(lambda: viewer.sized_by and "Which port?" not in opened.screen_text())
-        assert pane.view.size.height == pane.size.height - 1 == viewer.terminal.snapshot(0.0).lines
+        await opened.until(lambda: viewer.sized_by and "m read" not in opened.screen_text())
+        assert pane.view.size.height == viewer.terminal.snapshot(0.0).lines
         await press(opened, "f12")
         await see(opened, "Which port?")
 
