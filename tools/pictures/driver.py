@@ -21,11 +21,13 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.service import Engine
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.terminals.view import TerminalView
 from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.night import Night
 from tests.support.screens.pilot import render_screen_lines
 from tools.pictures.day_data import HOST, USER_ADDRESS, SampleData
 from tools.pictures.svg import Frame
+from tools.pictures.terminals import SIMULATED_OUTPUT
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -95,13 +97,20 @@ class DashboardDriver:
         await self.pilot.click(offset=(line.index(text), row))
 
     async def wait_until(self, condition: Callable[[], object], description: str) -> None:
-        """Wait until a condition is true and the screen has been repainted."""
+        """Wait until a condition is true, terminals have their size, and the screen has been repainted."""
         deadline = time.monotonic() + DEADLINE_SECS
-        while not condition():
+        while not (condition() and self._do_terminals_fit()):
             if time.monotonic() > deadline:
                 raise SystemExit(f"timed out waiting for {description}\n{self.text}")
             await self.pilot.pause(0.02)
         await self.pilot.pause()
+
+    def _do_terminals_fit(self) -> bool:
+        for view in self.pilot.app.screen.query(TerminalView):
+            is_simulated = view.row is not None and view.row.id in SIMULATED_OUTPUT
+            if is_simulated and view.size and view.snapshot and view.snapshot.screen.columns != view.size.width:
+                return False
+        return True
 
     async def wait_for_text(self, *texts: str) -> None:
         """Wait until the screen shows all of these at once."""

@@ -18,7 +18,7 @@ _ORANGE = "38;2;215;119;87"
 _DIFF_STYLES = {"+": "48;2;24;66;36", "-": "48;2;92;34;44", " ": "39"}
 _DIFF_CELLS = 56
 _START_SIZE = (58, 25)
-"""That of a tile beside another."""
+"""It takes the size of its place as soon as it is shown."""
 _CLEAR_SCREEN = "\x1b[H\x1b[2J"
 
 
@@ -107,6 +107,8 @@ _BILLING_OUTPUT = (
 class SimulatedTerminal(FakeViewer):
     """Shows the end of an agent's output, with its input box at the bottom."""
 
+    is_used_elsewhere = False
+
     def __init__(self, output: Sequence[str], *, is_working: bool) -> None:
         super().__init__(b"", _START_SIZE)
         self._output = output
@@ -139,10 +141,9 @@ class SimulatedTerminal(FakeViewer):
         self.change()
 
 
+SIMULATED_OUTPUT = {"docs": _DOCS_OUTPUT, "shop": _SHOP_OUTPUT, "billing": _BILLING_OUTPUT}
+
+
 def create_terminals() -> dict[str, SimulatedTerminal]:
     """Return the terminals that the pictures look into, by their agents' names."""
-    return {
-        "docs": SimulatedTerminal(_DOCS_OUTPUT, is_working=False),
-        "shop": SimulatedTerminal(_SHOP_OUTPUT, is_working=True),
-        "billing": SimulatedTerminal(_BILLING_OUTPUT, is_working=True),
-    }
+    return {name: SimulatedTerminal(output, is_working=name != "docs") for name, output in SIMULATED_OUTPUT.items()}

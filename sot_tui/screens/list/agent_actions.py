@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.list.availability import ActionAvailability
+    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.machines.connections import MachineConnections
 
 

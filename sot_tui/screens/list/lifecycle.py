@@ -13,7 +13,7 @@ from sot_tui.fleet.values import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
-from sot_tui.screens.list.terminal_focus import TerminalFocusController, TerminalLeaveDestination
+from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController, TerminalLeaveDestination
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -23,14 +23,14 @@ from sot_tui.screens.list.agent_actions import AgentActions
 from sot_tui.screens.list.agent_list import AgentList
 from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.availability import ActionAvailability
-from sot_tui.screens.list.key_router import KeyRouter
+from sot_tui.screens.list.focus.key_router import KeyRouter
+from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
 from sot_tui.screens.list.list_actions import ListActions
 from sot_tui.screens.list.main_layout import AgentListScreenLayout
 from sot_tui.screens.list.pane_actions import PaneActions
 from sot_tui.screens.list.replying import ReplyActions
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.list.selection import AgentSelection
-from sot_tui.screens.list.terminal_focus import TerminalFocusController
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
 from sot_tui.screens.terminals.divider import PaneDivider
 from sot_tui.screens.terminals.pane import AgentPane

@@ -11,9 +11,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.reviews.review_pass import ReviewPass
     from sot_tui.screens.window_state import MachineState
 

@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.fleet.planned.proposals import Proposal
+    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.terminals.pane import AgentPane
 
 

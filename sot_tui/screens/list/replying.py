@@ -12,8 +12,8 @@ from sot_tui.screens.prompts.recipients import find_recipient_entry, get_prompt_
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.list.answering import QuestionAnswerer
+    from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController
     from sot_tui.screens.list.selection import AgentSelection
-    from sot_tui.screens.list.terminal_focus import TerminalFocusController
     from sot_tui.screens.mail.compose import ComposeScreen
     from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary

@@ -6,9 +6,10 @@ import pytest
 from textual.geometry import Size
 
 from sot_tui.fleet.values import EngineRole
-from sot_tui.screens.list import agent_list, answering, selection, terminal_focus
+from sot_tui.screens.list import agent_list, answering, selection
 from sot_tui.screens.list.availability import ActionAvailability
-from sot_tui.screens.list.key_router import KeyRouter
+from sot_tui.screens.list.focus import terminal_focus
+from sot_tui.screens.list.focus.key_router import KeyRouter
 from sot_tui.screens.list.seen import SeenWorkTracker
 from sot_tui.screens.machines.status import OFFLINE, MachineOutage
 from sot_tui.screens.terminals import typing_session

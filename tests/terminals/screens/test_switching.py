@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.engine.client import AnswerDialog, MarkTurnSeen
 from sot_tui.screens.answers import guards
-from sot_tui.screens.list.terminal_focus import TerminalLeaveDestination
+from sot_tui.screens.list.focus.terminal_focus import TerminalLeaveDestination
 from sot_tui.screens.widgets import lines
 from tests.support.screens.scenes import Scene, click_words, open_scene, permission_dialog, press, terminal
 from tests.terminals.screens.test_key_order import BRACKET, F12, Slow, burst, typed

@@ -1,0 +1,1 @@
+"""Decides whether keys go to the list or to a terminal."""
