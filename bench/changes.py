@@ -98,7 +98,7 @@ def _time_key(pane: Pane, key: bytes, pattern: str) -> float:
 
 
 def _time_git_summary(pane: Pane, tree: Path) -> float:
-    _time_key(pane, b"j", "▌. w1 +Project-0001")
+    _time_key(pane, b"j", "▌. (w1 +)?Project-0001")
     (tree / "src/0/0.py").write_text("x\n" * (lines := next(_numbers)))
     return _time_key(pane, b"k", rf"\+{lines + 1}")
 

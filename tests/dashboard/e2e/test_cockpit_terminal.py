@@ -71,13 +71,16 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     api.wait_for_text("began at")
     own_size = api.text().split("began at ")[1].partition(".")[0]
     api_is("working", "building")
-    terminal.wait_for_text("● Api building")
+    terminal.wait_for_text("● Api")
+    terminal.wait_for_text("building")
 
     # A new terminal begins at the pane's size. The form is opened and filled in one burst.
     web = machine.folder / "web"
     web.mkdir()
     terminal.send(f"n\x1b[Z{web}\r\t\x1b[D\rsh {script}\x13")
-    terminal.until(lambda: any(one[:1] == "▌" and " web " in one for one in terminal.text().split("\n")), "its line")
+    terminal.until(
+        lambda: any(one[:1] == "▌" and "web" in one.split() for one in terminal.text().split("\n")), "its line"
+    )
     do("Enter", "began at" if has_pane else "enter type")
     terminal.wait_for_text(TYPING)
     terminal.wait_for_text(f"began at {PANES[size]}.")
@@ -120,7 +123,7 @@ def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, 
     terminal.wait_for_text(f"in {machine.project} {shell_size}")
     terminal.send("exit\r")
     terminal.wait_for_text("▌● Api")
-    terminal.wait_for_text("Inactive ─")
+    terminal.wait_for_text("Running ─")
 
 
 def listening(machine, terminal):

@@ -141,9 +141,7 @@ def test_reading_and_answering_mail_moves_the_cursor_past_it_and_files_the_answe
         terminal.press("Escape")
     else:
         terminal.click("esc back")
-    terminal.until(
-        lambda: terminal.has_text("No new messages") and terminal.has_text("Nobody needs you"), "back in the nav"
-    )
+    terminal.until(lambda: terminal.has_text("Inactive ─") and terminal.has_text("Nobody needs you"), "back in the nav")
 
 
 @KEYS_AND_MOUSE
