@@ -19,8 +19,8 @@ from sot_tui.screens import show
 from sot_tui.screens.list import entry_rows, titles
 from sot_tui.screens.list.accepted import has_nothing_to_merge, is_accepted
 from sot_tui.screens.list.arranging import AgentListRow, ListRowKind, name_section
-from sot_tui.screens.list.entry_parts import EntryAppearance
 from sot_tui.screens.list.entry_text import collect_entry_text, has_size
+from sot_tui.screens.list.rows.parts import EntryAppearance
 from sot_tui.screens.widgets.lines import StyledTextSpan
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot, work_status

@@ -2,7 +2,7 @@
 
 Entries do not move while the user may be about to pick one. The selected entry keeps its position briefly after it was
 selected, or has stopped needing the user. The order is kept while the user is marking agents. While the mouse pointer
-is over the list, every row keeps its entry (`held_rows.py`).
+is over the list, every row keeps its entry (`rows/held.py`).
 """
 
 from __future__ import annotations
@@ -19,11 +19,12 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
 from sot_tui.fleet.values import RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import accepted, arranging, entry_rows, table_rows, titles
+from sot_tui.screens.list import accepted, arranging, entry_rows, titles
 from sot_tui.screens.list.arranging import AgentListRow, ListRowKind
-from sot_tui.screens.list.entry_parts import BLURRED_CURSOR, FOCUSED_CURSOR, Columns, EntryAppearance
 from sot_tui.screens.list.entry_text import EntryTextCache, has_size
-from sot_tui.screens.list.held_rows import HeldRows
+from sot_tui.screens.list.rows import table
+from sot_tui.screens.list.rows.held import HeldRows
+from sot_tui.screens.list.rows.parts import BLURRED_CURSOR, FOCUSED_CURSOR, Columns, EntryAppearance
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 
 if TYPE_CHECKING:
@@ -147,7 +148,7 @@ class AgentList(LineList):
         for section, slots in groupby(self._ordered, attrgetter("section")):
             if section >= AgentListSection.WORKING and not columns.is_narrow:
                 longest_title = max(self._titles[slot.key].width for slot in slots)
-                by_section[section] = table_rows.make_room_for_summaries(columns, longest_title)
+                by_section[section] = table.make_room_for_summaries(columns, longest_title)
         short_projects = titles.shorten_projects(self._titles.values(), columns.project_name)
         return _ColumnLayout(by_section, short_projects, columns.is_narrow)
 

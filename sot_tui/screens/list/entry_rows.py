@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.list import narrow_rows, table_rows
-from sot_tui.screens.list.entry_parts import choose_title_style as choose_title_style  # noqa: PLC0414
+from sot_tui.screens.list.rows import narrow, table
+from sot_tui.screens.list.rows.parts import choose_title_style as choose_title_style  # noqa: PLC0414
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
     from sot_tui.screens.list.arranging import AgentListRow
-    from sot_tui.screens.list.entry_parts import Columns, EntryAppearance
+    from sot_tui.screens.list.rows.parts import Columns, EntryAppearance
     from sot_tui.screens.list.titles import LineTitle
     from sot_tui.screens.widgets.lines import StyledTextSpan
 
@@ -23,17 +23,17 @@ _MIN_TABLE_TITLE_CELLS = 30
 def choose_columns(titles: Collection[LineTitle], list_width: int, *, has_sizes: bool) -> Columns:
     """Divide the list's width. No summary plays a part, so the columns keep their places while agents work."""
     if list_width >= _MIN_TABLE_WIDTH:
-        columns = table_rows.choose_columns(titles, list_width, has_sizes=has_sizes)
+        columns = table.choose_columns(titles, list_width, has_sizes=has_sizes)
         longest = max((title.width for title in titles), default=0)
         if columns.title >= min(longest, _MIN_TABLE_TITLE_CELLS):
             return columns
-    return narrow_rows.choose_columns(titles, list_width)
+    return narrow.choose_columns(titles, list_width)
 
 
 def count_rows_needed_for_entry(entry: EntryAppearance) -> int:
     if entry.columns.is_narrow:
-        return narrow_rows.count_rows_needed(entry)
-    return table_rows.count_rows_needed(entry)
+        return narrow.count_rows_needed(entry)
+    return table.count_rows_needed(entry)
 
 
 def render_entry_row(entry: EntryAppearance, slot: AgentListRow) -> tuple[StyledTextSpan, ...]:
@@ -42,5 +42,5 @@ def render_entry_row(entry: EntryAppearance, slot: AgentListRow) -> tuple[Styled
     The row is always exactly one cell narrower than the list, whatever untrusted text it contains.
     """
     if entry.columns.is_narrow:
-        return narrow_rows.render_rows(entry, slot.rows)[slot.part]
-    return table_rows.render_row(entry, slot)
+        return narrow.render_rows(entry, slot.rows)[slot.part]
+    return table.render_row(entry, slot)

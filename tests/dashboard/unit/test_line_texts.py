@@ -9,8 +9,9 @@ from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
-from sot_tui.screens.list import arranging, entry_parts, entry_rows, entry_text, titles, wording
+from sot_tui.screens.list import arranging, entry_rows, entry_text, titles, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text
+from sot_tui.screens.list.rows import parts
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
 from sot_tui.screens.terminals import heading, wall
 from sot_tui.screens.terminals.heading import format_pane_header
@@ -243,6 +244,6 @@ async def test_shells_of_a_second_agent_in_a_folder_show_no_ids():
 
 async def test_summary_is_not_cut_beside_a_wide_gap():
     text = entry_text.EntryText((), "No new messages", ((), (), ()))
-    columns = entry_parts.Columns(title=40, word=9)
-    shown = entry_parts.EntryAppearance(Window({"api": "o"}).entry("api"), text, titles.LineTitle(("api",)), columns)
+    columns = parts.Columns(title=40, word=9)
+    shown = parts.EntryAppearance(Window({"api": "o"}).entry("api"), text, titles.LineTitle(("api",)), columns)
     assert text.summary in "".join(span.text for span in entry_rows.render_entry_row(shown, arranging.EMPTY))

@@ -18,9 +18,10 @@ from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.list import arranging, entry_parts
-from sot_tui.screens.list.entry_parts import Columns, EntryAppearance, measure_spans
+from sot_tui.screens.list import arranging
 from sot_tui.screens.list.entry_text import join_word_and_notes
+from sot_tui.screens.list.rows import parts
+from sot_tui.screens.list.rows.parts import Columns, EntryAppearance, measure_spans
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
@@ -40,13 +41,13 @@ _AMPLE_SUMMARY_CELLS = 16
 
 def choose_columns(titles: Collection[LineTitle], list_width: int) -> Columns:
     """Divide the list's width between the title and the project of an entry that has one row."""
-    room = max(0, list_width - entry_parts.MARGIN_CELLS)
-    name_cells = entry_parts.choose_project_cells(titles, whole_up_to=room * 3 // 10, cut_to=room // 4)
+    room = max(0, list_width - parts.MARGIN_CELLS)
+    name_cells = parts.choose_project_cells(titles, whole_up_to=room * 3 // 10, cut_to=room // 4)
     project = name_cells + 1 if name_cells else 0
     return Columns(project=project, title=room - project, project_name=name_cells, is_narrow=True)
 
 
-@lru_cache(entry_parts.CACHED_ROWS)
+@lru_cache(parts.CACHED_ROWS)
 def count_rows_needed(entry: EntryAppearance) -> int:
     """Return the entry's height if there is room. That of a working agent does not change with what it does."""
     line = entry.line
@@ -65,14 +66,14 @@ def count_rows_needed(entry: EntryAppearance) -> int:
     return min(most, 2 + len(list(show.wrap_text(rest, entry.columns.total))))
 
 
-@lru_cache(entry_parts.CACHED_ROWS)
+@lru_cache(parts.CACHED_ROWS)
 def render_rows(entry: EntryAppearance, height: int) -> tuple[Spans, ...]:
     """Render an entry in exactly `height` rows, each one cell narrower than the list."""
-    sign = entry_parts.render_sign(entry)
+    sign = parts.render_sign(entry)
     if height == 1:
         return ((*sign, *_render_only_row(entry)),)
     title = (*sign, *_render_title(entry, entry.columns.total))
-    indent = (entry_parts.render_cursor(entry), StyledTextSpan("  "))
+    indent = (parts.render_cursor(entry), StyledTextSpan("  "))
     return (title, *((*indent, *row) for row in _render_details(entry, height - 1)))
 
 
@@ -83,7 +84,7 @@ def _is_known_by_project(entry: EntryAppearance) -> bool:
 
 
 def _render_title(entry: EntryAppearance, cells: int) -> list[StyledTextSpan]:
-    return entry_parts.render_title(entry._replace(title=_choose_title(entry)), cells)
+    return parts.render_title(entry._replace(title=_choose_title(entry)), cells)
 
 
 def _choose_title(entry: EntryAppearance) -> LineTitle:
@@ -111,8 +112,8 @@ def _render_details(entry: EntryAppearance, height: int) -> list[Spans]:
     beside = ""
     if len(list(show.wrap_text(summary, room))) >= height:
         beside, summary = _split_off_words(summary, _count_cells_beside_facts(entry, facts))
-    style = entry_parts.choose_summary_style(entry.line)
-    below = entry_parts.wrap_into_rows(summary, room, height - 1)
+    style = parts.choose_summary_style(entry.line)
+    below = parts.wrap_into_rows(summary, room, height - 1)
     rows: list[Spans] = [(StyledTextSpan(show.fit_to_width(text, room), style),) for text in below]
     return [_render_second_row(entry, facts, beside, kept_cells=show.cell_width(beside)), *rows]
 
@@ -170,7 +171,7 @@ def _render_second_row(entry: EntryAppearance, facts: Spans, summary: str, kept_
     kept = kept_cells + len(_choose_separator(entry, facts)) if kept_cells else 0
     end = text.age
     if entry.title.vendor:
-        age = text.age or (StyledTextSpan(" " * entry_parts.AGE_CELLS),)
+        age = text.age or (StyledTextSpan(" " * parts.AGE_CELLS),)
         with_vendor = (StyledTextSpan(f" {entry.title.vendor}", "dim"), *age)
         if measure_spans([*facts, *with_vendor]) + kept <= room:
             end = with_vendor
@@ -180,7 +181,7 @@ def _render_second_row(entry: EntryAppearance, facts: Spans, summary: str, kept_
         facts = (*facts, *size) if facts else _strip_gap(size)
     separator = _choose_separator(entry, facts)
     if _is_legible(summary, room - measure_spans(facts) - len(separator)):
-        style = entry_parts.choose_summary_style(entry.line)
+        style = parts.choose_summary_style(entry.line)
         facts = (*facts, StyledTextSpan(separator, "dim"), StyledTextSpan(summary, style))
     return (*_fit_spans(facts, room), *_fit_spans(end, entry.columns.total - max(0, room)))
 
@@ -227,7 +228,7 @@ def _choose_filler(entry: EntryAppearance, cells: int) -> Spans:
     free = cells - measure_spans(words)
     has_summary = not text.word and _is_legible(text.summary, free - len(_GAP))
     summary = show.fit_to_width(_GAP + text.summary if has_summary else "", free)
-    return (StyledTextSpan(summary, entry_parts.choose_summary_style(entry.line)), *words)
+    return (StyledTextSpan(summary, parts.choose_summary_style(entry.line)), *words)
 
 
 # -- text --------------------------------------------------------------------------------------------------------------

@@ -15,9 +15,10 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.values import State
 from sot_tui.screens import show
-from sot_tui.screens.list import arranging, entry_parts
-from sot_tui.screens.list.entry_parts import Columns, EntryAppearance, measure_spans
+from sot_tui.screens.list import arranging
 from sot_tui.screens.list.entry_text import join_word_and_notes
+from sot_tui.screens.list.rows import parts
+from sot_tui.screens.list.rows.parts import Columns, EntryAppearance, measure_spans
 from sot_tui.screens.widgets.lines import StyledTextSpan
 
 if TYPE_CHECKING:
@@ -51,21 +52,21 @@ class _Overflow(NamedTuple):
 
 
 def choose_columns(titles: Collection[LineTitle], list_width: int, *, has_sizes: bool) -> Columns:
-    room = list_width - entry_parts.MARGIN_CELLS
+    room = list_width - parts.MARGIN_CELLS
     longest = max((title.width for title in titles), default=0)
     wanted = min(longest, _AMPLE_TITLE_CELLS)
     widest_name = max(room // 4, room // 2 - wanted) - _PROJECT_GAP_CELLS
     cut_name = max(_MIN_PROJECT_CELLS, room // 8)
-    name_cells = entry_parts.choose_project_cells(titles, whole_up_to=widest_name, cut_to=cut_name)
+    name_cells = parts.choose_project_cells(titles, whole_up_to=widest_name, cut_to=cut_name)
     project = name_cells + _PROJECT_GAP_CELLS if name_cells else 0
     vendor = max((show.cell_width(title.vendor) + 1 for title in titles if title.vendor), default=0)
-    rest = room - project - vendor - entry_parts.AGE_CELLS
+    rest = room - project - vendor - parts.AGE_CELLS
     # Long titles make room for the vendor, so that it does not cost every line its size.
     from_titles = min(vendor, max(0, wanted - _MIN_TITLE_CELLS))
     size = _SIZE_CELLS if has_sizes and rest + from_titles >= wanted + _WORD_CELLS + _SIZE_CELLS else 0
     rest -= size
     title = min(longest + 1, rest - _WORD_CELLS)
-    return Columns(project, title, rest - title, size, vendor, entry_parts.AGE_CELLS, name_cells)
+    return Columns(project, title, rest - title, size, vendor, parts.AGE_CELLS, name_cells)
 
 
 def make_room_for_summaries(columns: Columns, longest_title: int) -> Columns:
@@ -141,7 +142,7 @@ def _fit_overflow(entry: EntryAppearance, rows_below: int) -> _Overflow:
     return _Overflow()
 
 
-@lru_cache(entry_parts.CACHED_ROWS)
+@lru_cache(parts.CACHED_ROWS)
 def count_rows_needed(entry: EntryAppearance) -> int:
     line = entry.line
     if line.agent.is_user:
@@ -153,7 +154,7 @@ def count_rows_needed(entry: EntryAppearance) -> int:
     return 2 if overflow.spans or (entry.text.summary and is_first_row_full) else 1
 
 
-@lru_cache(entry_parts.CACHED_ROWS)
+@lru_cache(parts.CACHED_ROWS)
 def render_row(entry: EntryAppearance, slot: arranging.AgentListRow) -> tuple[StyledTextSpan, ...]:
     line = entry.line
     columns = entry.columns
@@ -161,10 +162,10 @@ def render_row(entry: EntryAppearance, slot: arranging.AgentListRow) -> tuple[St
     if slot.part:
         indent = " " * _count_indent(columns)
         end = overflow.spans if slot.part == slot.rows - 1 else ()
-        rows = entry_parts.wrap_into_rows(entry.text.summary, _count_cells_below(columns), slot.rows - 1)
+        rows = parts.wrap_into_rows(entry.text.summary, _count_cells_below(columns), slot.rows - 1)
         summary = show.fit_to_width(rows[slot.part - 1], columns.total - len(indent) - measure_spans(end))
-        style = entry_parts.choose_summary_style(line)
-        return entry_parts.render_cursor(entry), StyledTextSpan(f"  {indent}{summary}", style), *end
+        style = parts.choose_summary_style(line)
+        return parts.render_cursor(entry), StyledTextSpan(f"  {indent}{summary}", style), *end
     if overflow.notes:
         entry = entry._replace(text=entry.text._replace(notes=((), (), ())))
     project = _render_project(entry)
@@ -174,7 +175,7 @@ def render_row(entry: EntryAppearance, slot: arranging.AgentListRow) -> tuple[St
     is_cut = entry.title.width + show.cell_width(summary) + 2 > room - columns.vendor - columns.age
     if summary and line.state is State.BLOCKED and is_cut and not is_message:
         entry = entry._replace(title=entry.title._replace(vendor=""))  # the question gets the vendor's column
-    return *entry_parts.render_sign(entry), project, *_render_columns(entry, summary, room)
+    return *parts.render_sign(entry), project, *_render_columns(entry, summary, room)
 
 
 def _render_project(entry: EntryAppearance) -> StyledTextSpan:
@@ -186,7 +187,7 @@ def _render_project(entry: EntryAppearance) -> StyledTextSpan:
     columns = entry.columns
     cells = max(columns.project, min(show.cell_width(entry.title.project) + 1, columns.project + columns.title))
     name = show.fit_to_width(entry.title.project, cells - 1)
-    return StyledTextSpan(f"{name} ", entry_parts.choose_title_style(entry.line))
+    return StyledTextSpan(f"{name} ", parts.choose_title_style(entry.line))
 
 
 def _render_columns(entry: EntryAppearance, summary: str, room: int) -> list[StyledTextSpan]:
@@ -222,8 +223,8 @@ def _render_columns(entry: EntryAppearance, summary: str, room: int) -> list[Sty
     is_legible = cells > min(show.cell_width(summary), _MIN_SUMMARY_CELLS if word else _MIN_SUMMARY_CELLS // 2)
     gap = "  " if word else " "
     rest = show.fit_to_width(gap + summary if summary and is_legible else "", cells)
-    style = entry_parts.choose_summary_style(entry.line)
-    return [*entry_parts.render_title(entry, title_cells), *before, StyledTextSpan(rest, style), *after]
+    style = parts.choose_summary_style(entry.line)
+    return [*parts.render_title(entry, title_cells), *before, StyledTextSpan(rest, style), *after]
 
 
 def _count_cells_kept_for_summary(entry: EntryAppearance, summary: str) -> int:
