@@ -17,7 +17,6 @@ import pytest
 
 from tests.support.oracles import screen_text
 from tests.support.polling import until
-from tests.support.screens.mail_fixtures import mail_to
 from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
@@ -90,12 +89,10 @@ def _host_name(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def begun(comm_home: Path) -> CommHome:
-    """Put one session that needs the person already, and one that works. Mail makes the user's line appear."""
-    home = put_entries(
+    """Put one session that needs the person already, and one that works."""
+    return put_entries(
         comm_home, old={"state": "blocked", "summary": "since before"}, anna={"state": "working", "summary": "n"}
     )
-    mail_to(home, "operator-box", "not for the user", to="anna")
-    return home
 
 
 @pytest.mark.parametrize(("osc", "starts"), [("9", b"\x1b]9;"), ("777", b"\x1b]777;notify;sot;")])
@@ -105,7 +102,7 @@ def test_new_need_sends_the_terminal_one_notification_and_one_bell(
     """OSC 9, OSC 777 and the bell are sent only if the settings ask for them."""
     begun(comm_home)
     one = watched(f'osc = "{osc}"\nbell = true\n')
-    one.until_shown("since before", "No new messages")
+    one.until_shown("since before", "anna")
     time.sleep(2.5)  # a tick and more: what stood there at the start is told of never
     assert starts not in one.said
     assert b"\x07" not in one.said
@@ -126,7 +123,7 @@ def test_terminal_gets_no_notification_unless_one_is_requested(
 ) -> None:
     begun(comm_home)
     one = watched("")
-    one.until_shown("since before", "No new messages")
+    one.until_shown("since before", "anna")
     put_entries(comm_home, anna=ASKS)
     one.until_shown("Bash?")
     said = one.quit()
@@ -157,7 +154,7 @@ def test_web_dashboard_draws_nothing_of_a_terminal_notification(comm_home: Path)
 
     try:
         read_until(b"since before")
-        read_until(b"No new messages")
+        read_until(b"anna")
         put_entries(comm_home, anna=ASKS)
         read_until(b"Bash?")
         put_entries(comm_home, anna={"state": "working", "summary": "it goes on"})

@@ -121,7 +121,8 @@ class Reader:
         self.see("Plan 2 tasks in website?", "Log how long each step takes")
         assert not self.terminal.has_text("whether you trust")
         self.agree()
-        self.see("NOTES-website-wt-say", "NOTES-website-wt-log")
+        self.select("Say in the README", "NOTES-website-wt-say")
+        self.select("Log how long", "NOTES-website-wt-log")
 
     def land_the_night(self):
         self.show_only("bakery")
