@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.screens.list.rows import narrow, table
-from sot_tui.screens.list.rows.parts import choose_title_style as choose_title_style  # noqa: PLC0414
 
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -62,8 +62,7 @@ def count_rows_needed(entry: EntryAppearance) -> int:
     beside = _count_cells_beside_facts(entry, _render_facts(entry))
     if show.cell_width(summary) <= beside:
         return 2
-    _, rest = _split_off_words(summary, beside)
-    return min(most, 2 + len(list(show.wrap_text(rest, entry.columns.total))))
+    return min(most, 2 + len(list(show.wrap_text(summary, entry.columns.total))))
 
 
 @lru_cache(parts.CACHED_ROWS)
@@ -108,14 +107,11 @@ def _render_details(entry: EntryAppearance, height: int) -> list[Spans]:
     room = entry.columns.total
     if height == 1:
         return [_render_facts_and_summary(entry)]
-    facts = _render_facts(entry)
-    beside = ""
-    if len(list(show.wrap_text(summary, room))) >= height:
-        beside, summary = _split_off_words(summary, _count_cells_beside_facts(entry, facts))
+    # No part of the summary stands beside the facts, where the age would read as a word of a command.
     style = parts.choose_summary_style(entry.line)
     below = parts.wrap_into_rows(summary, room, height - 1)
     rows: list[Spans] = [(StyledTextSpan(show.fit_to_width(text, room), style),) for text in below]
-    return [_render_second_row(entry, facts, beside, kept_cells=show.cell_width(beside)), *rows]
+    return [_render_second_row(entry, _render_facts(entry), "", kept_cells=0), *rows]
 
 
 def _render_facts_and_summary(entry: EntryAppearance) -> Spans:
@@ -236,16 +232,6 @@ def _choose_filler(entry: EntryAppearance, cells: int) -> Spans:
 
 def _is_legible(summary: str, cells: int) -> bool:
     return bool(summary) and cells >= min(show.cell_width(summary), _MIN_SUMMARY_CELLS)
-
-
-def _split_off_words(text: str, cells: int) -> tuple[str, str]:
-    """Return the whole words at the start of a text that fit in `cells`, and the rest."""
-    start = next(show.wrap_text(text, cells), "")
-    rest = text[len(start) :]
-    is_inside_word = rest[:1].strip() and start.isascii()
-    if cells < _MIN_SUMMARY_CELLS or is_inside_word:
-        return "", text
-    return start, rest.lstrip()
 
 
 def _strip_gap(spans: Spans) -> Spans:

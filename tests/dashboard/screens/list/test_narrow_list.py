@@ -74,10 +74,10 @@ async def test_need_with_one_row_keeps_its_title_question_and_age():
 
 
 async def test_long_question_gets_more_rows_while_there_is_room():
-    command = "psql --host staging.internal --file migrations/0042_drop_the_amount_column.sql --echo-all"
+    command = "psql --host staging.internal --file migrations/0042_drop.sql --echo-all"
     async with open_scene({"api": f"? {command}"}) as opened:
         text = "".join(list_entries(opened)["row:api"][1:])
-        assert command.replace(" ", "") in text.replace("50m", "").replace(" ", "")
+        assert command.replace(" ", "") in text.replace(" ", "")
 
 
 @pytest.mark.parametrize("size", [(30, 60), (60, 60), (80, 24), (80, 100), (120, 40), (140, 60), (160, 40), (200, 60)])
