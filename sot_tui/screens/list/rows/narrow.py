@@ -6,7 +6,7 @@ The title has the first row to itself. The second row has the facts, and further
       infra · asks            Codex   4m
       Run rm -r build && make build?
 
-An entry that gets only one row has its project in a column at the right.
+An entry that gets only one row ends with its project, at the right edge.
 """
 
 from __future__ import annotations
@@ -40,11 +40,10 @@ _AMPLE_SUMMARY_CELLS = 16
 
 
 def choose_columns(titles: Collection[LineTitle], list_width: int) -> Columns:
-    """Divide the list's width between the title and the project of an entry that has one row."""
+    """Return the list's one column, and how much of it a project's name may take."""
     room = max(0, list_width - parts.MARGIN_CELLS)
     name_cells = parts.choose_project_cells(titles, whole_up_to=room * 3 // 10, cut_to=room // 4)
-    project = name_cells + 1 if name_cells else 0
-    return Columns(project=project, title=room - project, project_name=name_cells, is_narrow=True)
+    return Columns(title=room, project_name=name_cells, is_narrow=True)
 
 
 @lru_cache(parts.CACHED_ROWS)
@@ -194,7 +193,7 @@ def _render_only_row(entry: EntryAppearance) -> Spans:
     if is_need and entry.text.summary:
         end = _fit_spans(entry.text.age, min(columns.total, measure_spans(entry.text.age)))
     else:
-        end = (StyledTextSpan(show.fit_to_width(f" {name}", columns.project), "second"),) if name else ()
+        end = (StyledTextSpan(_GAP + name, "second"),) if name else ()
     room = columns.total - measure_spans(end)
     title_width = _choose_title(entry).width
     if is_need and entry.text.summary:
