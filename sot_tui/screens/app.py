@@ -426,6 +426,8 @@ class SotApp(PatchedApp):
         driver = get_terminal_driver(self)
         if focused and driver:
             driver.tab.resend_status_in_tmux()
+        if focused and self.screen_stack and self.nav.is_mounted:
+            self.nav.focus_list_if_nothing_has_focus()
 
     def _announce_waiting_agents(self) -> None:
         """Send the configured terminal notification or beep when an agent starts to need the user.

@@ -201,8 +201,7 @@ class DashboardState:
         hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
         return f"Press {hints}" if hints else ""
 
-    def clear_status_message(self) -> None:
-        self.last_outcome_at = 0.0
+    def refresh_status_lines(self) -> None:
         if self.on_outcome is not None:
             self.on_outcome()
 
@@ -428,8 +427,7 @@ class MachineState:
             outcome = CommandOutcome(outcome.succeeded, self.prefix_title_with_machine(outcome.message))
         self.dashboard.last_outcome = outcome
         self.dashboard.last_outcome_at = self.dashboard.now()
-        if self.dashboard.on_outcome is not None:
-            self.dashboard.on_outcome()
+        self.dashboard.refresh_status_lines()
 
     def show_success(self, text: str) -> None:
         """Show a success message on the message line."""

@@ -217,7 +217,7 @@ class AgentListScreen(BaseScreen[None]):
         if self.is_open and self._cockpit.is_typing:
             hints = self.terminal.build_leave_hints()
         elif self.is_open and typing.is_interrupted and self.list_has_focus():
-            hints = self.get_key_hints_to_show_first() + typing.build_interruption_hints(KeyContext.AGENTS)
+            hints = typing.build_interruption_hints(KeyContext.AGENTS, self.get_key_hints_to_show_first())
         else:
             super().update_key_hint_line()
             return
@@ -245,6 +245,11 @@ class AgentListScreen(BaseScreen[None]):
     def on_mouse_down(self) -> None:
         self.router.reset_double_press_after_click()
         self.on_key()
+
+    def focus_list_if_nothing_has_focus(self) -> None:
+        """Textual focuses nothing in a window that starts in the background."""
+        if self.focused is None and self.list_has_focus():
+            self.set_focus(self.selection.lines)
 
     @on(FilterLine.Changed)
     def _handle_filter_change(self) -> None:
@@ -279,10 +284,14 @@ class AgentListScreen(BaseScreen[None]):
 
     @on(AgentList.Counted)
     def _handle_section_heading_click(self, event: AgentList.Counted) -> None:
+        if self._cockpit.is_typing:
+            return  # the click has probably missed a line
         self.open_view_for_clicked_counter(event.section.label.split()[-1])  # a filter's term is one word
 
     def open_view_for_clicked_counter(self, what: str) -> None:
         """Handle a click on a count: show the inbox, the machines, the drafts or one section of the agent list."""
+        if self.is_typing_into_agent_terminal:
+            self.terminal.typing.interrupt()
         self.go_to("")
         if what == "messages":
             self.opening.action_messages()

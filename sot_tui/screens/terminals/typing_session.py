@@ -24,6 +24,7 @@ from sot_tui.screens.widgets.status_lines import GAP, format_key_hint
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from sot_tui.engine.client import CommandOutcome
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.seen import SeenWorkTracker
@@ -84,17 +85,31 @@ class TypingSession:
         self._is_mid_sentence = False
         self._began_at = 0.0
         self._was_done = True
-        self.interrupted_at = 0.0
-        """When a jump to the next need took the user out of a terminal. 0 once they are back, or mean to stay out."""
+        self.is_interrupted = False
+        """Whether a jump has taken the user out of a terminal, and they are neither back nor mean to stay out."""
+        self.stray_key_at: float | None = None
+        """When a key was last held during this interruption."""
+        self._refusal: CommandOutcome | None = None
 
-    @property
-    def is_interrupted(self) -> bool:
-        return self.interrupted_at > 0
+    def interrupt(self) -> None:
+        self.is_interrupted = True
+        self.stray_key_at = None
 
     def end_interruption(self) -> None:
         if self.is_interrupted:
-            self.interrupted_at = 0.0
-            self._dashboard.clear_status_message()
+            self.is_interrupted = False
+            self.stray_key_at = None
+            self._withdraw_refusal()
+            self._dashboard.refresh_status_lines()
+
+    def report_held_key(self, message: str) -> None:
+        self._machine_state.show_error(message)
+        self._refusal = self._dashboard.last_outcome
+
+    def _withdraw_refusal(self) -> None:
+        """Take the message about a held key off the status line, where it would seem to be about the next keys."""
+        if self._refusal is not None and self._refusal is self._dashboard.last_outcome:
+            self._dashboard.last_outcome_at = 0.0
 
     @property
     def has_keyboard(self) -> bool:
@@ -111,6 +126,7 @@ class TypingSession:
             self.end()
         self._record_visit(visit)
         self.end_interruption()
+        self._withdraw_refusal()
         self.place = place
         self._has_switched = is_switch
         self._is_mid_sentence = False
@@ -232,7 +248,7 @@ class TypingSession:
         elif key != _ENTER or self._is_mid_sentence or not self.release_held_keys():
             is_text = isinstance(key, str) or len(key.name) == 1
             self._is_mid_sentence = is_text or (self._is_mid_sentence and key != _ENTER)
-            self._machine_state.show_error(f"Nothing was typed: {self.explain_held_keys()}")
+            self.report_held_key(f"Nothing was typed: {self.explain_held_keys()}")
 
     def release_held_keys(self) -> bool:
         """Let the keys through to a dialog, if the user has had time to see it. Return whether they are free now."""
@@ -278,14 +294,20 @@ class TypingSession:
             return any(request.channel != MAIL for request in requests)
         return entry.agent.status(now).fact != "question"
 
-    def build_interruption_hints(self, context: KeyContext) -> list[tuple[Content, str]]:
-        """Return the keys that work, besides the answers, after a jump to the next need."""
-        labels = {"previous_terminal": "back to typing", "back": "stay here", "open": "type here"}
+    def build_interruption_hints(
+        self, context: KeyContext, answer_hints: list[tuple[Content, str]]
+    ) -> list[tuple[Content, str]]:
+        """Return the key line during an interruption. Once a key has been held, answers and Enter are held too."""
+        labels = {"previous_terminal": "back to typing", "back": "stay here"}
+        if self.stray_key_at is None:
+            labels["open"] = "type here"
+        else:
+            answer_hints = []
         hints = [
             (format_key_hint(key_label_for(name, context), label), f"screen.act('{name}')")
             for name, label in labels.items()
         ]
-        return [part for hint in hints for part in (hint, GAP)]
+        return answer_hints + [part for hint in hints for part in (hint, GAP)]
 
     def build_key_hints(self, destination: str, context: KeyContext | None) -> list[tuple[Content, str]]:
         """Return the key line. `context` has the key for the previous terminal after leaving for `destination`."""

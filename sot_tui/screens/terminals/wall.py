@@ -234,7 +234,7 @@ class TerminalGridScreen(BaseScreen[None]):
         if self._is_typing:
             hints = self._build_typing_hints()
         elif self._typing.is_interrupted:
-            hints = self.get_key_hints_to_show_first() + self._typing.build_interruption_hints(KeyContext.WALL)
+            hints = self._typing.build_interruption_hints(KeyContext.WALL, self.get_key_hints_to_show_first())
         else:
             super().update_key_hint_line()
             return

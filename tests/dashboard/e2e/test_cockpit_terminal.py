@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.e2e.terminal import TORTURE_MARKS
+from tests.support.e2e.terminal import TORTURE_MARKS, Terminal
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
@@ -178,3 +178,17 @@ def test_input_method_composes_at_the_input_of_an_agent_that_hides_its_cursor(ma
             lambda at=place: f"{terminal.tmux_variable('cursor_x')},{terminal.tmux_variable('cursor_y')}" == at, place
         )
         assert terminal.tmux_variable("cursor_flag") == "0"
+
+
+def test_list_takes_keys_in_a_window_that_started_in_the_background(machine, comm_home):
+    put_entries(comm_home, anna={"state": "idle"}, bob={"state": "idle"})
+    machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')
+    terminal = Terminal(comm_home.parent, 120, 40)
+    try:
+        terminal.send("\x1b[O")
+        terminal.wait_for_text("▏○ anna")
+        terminal.send("\x1b[I")
+        terminal.press("Down")
+        terminal.wait_for_text("▌○ bob")
+    finally:
+        terminal.close()

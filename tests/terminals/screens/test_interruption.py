@@ -44,6 +44,7 @@ async def test_digit_enter_and_hyphen_within_a_sentence_do_nothing(monkeypatch):
         monkeypatch.setattr(guards, "PAUSE_SECS", 60)
         await burst(one, "add 1 well-known test\r1")
         assert (answers(one), [typed(one, name) for name in THREE]) == ([], ["", "a", ""])
+        assert one.widget_text("#keys") == "- back to typing  esc stay here"
 
 
 async def test_digit_right_behind_the_jump_does_not_answer(monkeypatch):
@@ -68,6 +69,15 @@ async def test_key_returns_although_the_need_is_the_agent_that_the_user_typed_to
         one.engine.put("web", "? make")
         await press(one, "f9", "minus")
         assert one.nav.terminal.agent == "row:web"
+
+
+@pytest.mark.parametrize(("words", "expected"), [("Inactive", "ax"), ("1 working", "a")], ids=["heading", "top bar"])
+async def test_words_after_a_click_on_a_heading_or_a_count_run_nothing(words, expected):
+    async with open_scene({"api": "* Busy", "web": "o"}) as one:
+        await press(one, "enter", "a")
+        await click_words(one, words)
+        await press(one, "x")
+        assert (one.app.screen, typed(one, "api")) == (one.nav, expected)
 
 
 async def test_jump_from_the_list_leaves_its_keys_alone():

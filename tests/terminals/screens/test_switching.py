@@ -118,6 +118,7 @@ async def test_keys_for_an_ended_agent_are_no_commands_until_the_user_leaves(is_
         assert "keys are ignored" in one.screen_text()
         await press(one, "f12", "minus", "z")
         assert typed(one, "web") == "z"
+        assert "Nothing was typed" not in one.screen_text()
 
 
 async def test_grid_types_in_place():

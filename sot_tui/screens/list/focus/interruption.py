@@ -1,4 +1,4 @@
-"""Guards the dashboard's keys after a jump to the next need has taken the user out of a terminal.
+"""Guards the dashboard's keys after a jump, such as that to the next need, has taken the user out of a terminal.
 
 They may answer and then go on with their sentence, without noticing that they are still in the list. So until they
 show that they mean the list, only the keys that answer, enter a terminal or go back have any effect.
@@ -28,7 +28,6 @@ class InterruptedTypingGuard:
     def __init__(self, machine_state: MachineState, typing: TypingSession) -> None:
         self._machine_state = machine_state
         self._typing = typing
-        self._held_at = float("-inf")
 
     def consume_key(self, key: KeyPress | str | None, context: KeyContext, *, is_leave_key: bool) -> bool:
         """Return whether a key or a paste is kept from the screen, whose keys are those of `context`."""
@@ -46,14 +45,14 @@ class InterruptedTypingGuard:
         if action == "back":
             return False  # that action ends the guard, also when its hint is clicked
         # Once a word has begun, a digit or an Enter is more likely a part of the sentence than an answer.
-        has_begun_word = self._held_at >= typing.interrupted_at
-        if action in {"answer", "open"} and not has_begun_word:
+        stray_key_at = typing.stray_key_at
+        if action in {"answer", "open"} and stray_key_at is None:
             return False
-        is_within_word = has_begun_word and typed_at - self._held_at < guards.PAUSE_SECS
+        is_within_word = stray_key_at is not None and typed_at - stray_key_at < guards.PAUSE_SECS
         if action == "previous_terminal" and not is_within_word:
             return False
-        self._held_at = typed_at
+        typing.stray_key_at = typed_at
         back = actions.key_label_for("previous_terminal", context)
-        release = actions.key_label_for("back", context)
-        self._machine_state.show_error(f"Nothing was typed or run. Press {back} to type on, or {release} to stay here")
+        stay = actions.key_label_for("back", context)
+        typing.report_held_key(f"Nothing was typed or run. Pause, then press {back} to go back, or {stay} to stay")
         return True

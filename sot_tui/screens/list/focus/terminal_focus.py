@@ -257,7 +257,7 @@ class TerminalFocusController:
             return
         was_typing = self.typing.has_keyboard
         if was_typing or self.typing.is_interrupted:
-            self.typing.interrupted_at = self._machine_state.dashboard.typed_at
+            self.typing.interrupt()
         if grid and grid.select_tile_of(key):
             selection.move_cursor_quietly(key)
         else:
