@@ -60,8 +60,8 @@ def figures(folder: Path) -> Iterator[Figure]:
 def _open_dashboard(folder: Path, names: list[str], agent: str, size: tuple[int, int]) -> Iterator[Pane]:
     """Start these agents, and a dashboard with the first of them selected."""
     folder.mkdir()
-    (folder / "agent").write_text(agent)
-    daemon = PrivateDaemon(folder, dict.fromkeys(names, str(folder / "agent")))
+    (folder / "prints").write_text(agent)
+    daemon = PrivateDaemon(folder, dict.fromkeys(names, str(folder / "prints")))
     try:
         for name in names:
             daemon.create_terminal(name, "claude")

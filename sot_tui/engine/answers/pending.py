@@ -18,6 +18,7 @@ from sot_tui.agents.channels.request_form import (
 )
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.text import sanitize_line
 from sot_tui.caller.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
@@ -155,7 +156,7 @@ class PendingRequests:
         error = await self._send_reply(pending, next_step)
         if error:
             return CommandOutcome.about_agent("", name, f": {error}", succeeded=False)
-        sent = SentAnswer(choice, name, request.title.removeprefix("approve ")[:NAME_LIMIT])
+        sent = SentAnswer(choice, name, sanitize_line(request.title.removeprefix("approve "), NAME_LIMIT))
         return CommandOutcome(succeeded=True, message=sent.message, around_name=sent.around_name)
 
     def _explain_unanswerable_id(self, request_id: str) -> CommandOutcome | None:
