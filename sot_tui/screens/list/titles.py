@@ -76,10 +76,17 @@ def shorten_projects(titles: Iterable[LineTitle], cells: int) -> dict[str, str]:
         alike[show.fit_to_width(name, cells).rstrip()].append(name)
     short_names = {}
     for cut, names in alike.items():
-        shared = len(os.path.commonprefix(names))  # noqa: RUF071  (they are not paths)
+        shared = _count_shared_characters(names)
         for name in names:
             short_names[name] = _shorten_around(name, shared, cells) if len(names) > 1 else cut
     return short_names
+
+
+def _count_shared_characters(names: Sequence[str]) -> int:
+    """Return the length of the beginning that all these names have."""
+    characters_by_place = enumerate(zip(*names, strict=False))
+    differing = (at for at, characters in characters_by_place if len(set(characters)) > 1)
+    return next(differing, min(map(len, names)))
 
 
 def _shorten_around(name: str, telling_at: int, cells: int) -> str:
