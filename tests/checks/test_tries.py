@@ -11,13 +11,15 @@ from tests.support.programs import build_shebang
 pytestmark = NO_PLUGIN
 
 AGENT = r"""
-import json, os, pathlib, subprocess, tty
-home, text, rule = pathlib.Path.home(), "", "─" * os.get_terminal_size().columns
+import json, os, pathlib, signal, subprocess, tty
+home, text = pathlib.Path.home(), ""
 def show(state=""):
+    rule = "─" * os.get_terminal_size().columns
     line = f"[Pasted text #1 +{text.count(chr(10))} lines]" if "\n" in text else text
     report = state and f"\033]7501;app=claude-code:state={state}\a"
-    print(f"\033[?2004h\033[2J\033[H{rule}\033[3;1H{rule}\033[2;1H❯\u00a0{line}{report}", end="", flush=True)
+    os.write(1, f"\033[?2004h\033[2J\033[H{rule}\033[3;1H{rule}\033[2;1H❯\u00a0{line}{report}".encode())
 tty.setraw(0)
+signal.signal(signal.SIGWINCH, lambda *_: show())
 show("idle")
 while keys := os.read(0, 65536).decode():
     if keys != "\r":

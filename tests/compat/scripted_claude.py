@@ -3,12 +3,14 @@
 import json
 import os
 import re
+import signal
 import subprocess
 import tty
 from pathlib import Path
 
 
 def show(text, state=""):
+    signal.signal(signal.SIGWINCH, lambda *_: show(text))
     rule = "─" * os.get_terminal_size().columns
     line = re.sub(r"/\S+\.png", "[Image #1]", text)
     if len(line) > 60 or "\n" in line:

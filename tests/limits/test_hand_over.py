@@ -23,8 +23,9 @@ while [ $# -gt 0 ] && [ "$1" != --session-id ] && [ "$1" != --resume ]; do shift
 for pid in $(cut -d' ' -f1 ~/starts); do kill -0 "$pid" && touch ~/overlap; done 2>/dev/null
 echo "$$ $1 $2" >>~/starts
 talk=~/.claude/projects/p/$2.jsonl; mkdir -p "${talk%/*}"; touch "$talk"
-rule=$(printf '─%.0s' $(seq "$(tput cols)"))
+printf '\e[?1049h'  # so that a resize cuts its rules, and does not wrap them
 show() {
+  rule=$(printf '─%.0s' $(seq "$(tput cols)"))
   printf '\e[2J\e[H%s\n\n%s\e[2;1H' "$rule" "$rule"
   printf '\e]7501;app=claude-code:state=%s\a' "$1"
 }

@@ -14,8 +14,9 @@ pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
 AGENT = r"""#!/bin/bash
 talk=${CLAUDE_CONFIG_DIR:-~/.claude}/projects/p/$2.jsonl; mkdir -p "${talk%/*}"; echo "$1" >>"$talk"
-rule=$(printf '─%.0s' $(seq "$(tput cols)"))
+printf '\e[?1049h'  # so that a resize cuts its rules, and does not wrap them
 show() {
+  rule=$(printf '─%.0s' $(seq "$(tput cols)"))
   printf '\e[2J\e[H%s\n\n%s\e[2;1H' "$rule" "$rule"
   printf '\e]7501;app=claude-code:state=%s:msg=%s\a' "$1" "$(printf %s "$2" | base64 -w0)"
 }

@@ -168,6 +168,7 @@ class Agent(scripted_claude.Agent):
 
     def needs_permission(self):
         self.record("opens_dialog")
+        signal.signal(signal.SIGWINCH, signal.SIG_IGN)  # or the input box would replace the dialog
         call = {"tool_name": "Bash", "tool_input": {"command": "make all"}}
         self.write_status("waiting", waitingFor="permission prompt")
         rule = "─" * os.get_terminal_size().columns

@@ -25,6 +25,7 @@ class Agent:
         return (self.folder / name).open(mode)
 
     def show(self, text="", state=""):
+        signal.signal(signal.SIGWINCH, lambda *_: self.show(text))
         rule = "─" * os.get_terminal_size().columns
         report = state and f"\033]7501;app=claude-code:state={state}\a"
         os.write(1, f"\033[?2004h\033[2J\033[H{rule}\033[3;1H{rule}\033[2;1H❯\u00a0{text}{report}".encode())

@@ -13,8 +13,11 @@ pytestmark = pytest.mark.e2e
 
 AGENT = r"""#!/bin/bash
 [ -e ~/decline ] && rm ~/decline && sleep 2 && exit 1
-rule=$(printf '─%.0s' $(seq "$(tput cols)"))
-show() { printf '\e[2J\e[H%s\n\n%s\e[2;1H\e]7501;app=claude-code:state=%s\a' "$rule" "$rule" "$1"; }
+printf '\e[?1049h'  # so that a resize cuts its rules, and does not wrap them
+show() {
+  rule=$(printf '─%.0s' $(seq "$(tput cols)"))
+  printf '\e[2J\e[H%s\n\n%s\e[2;1H\e]7501;app=claude-code:state=%s\a' "$rule" "$rule" "$1"
+}
 show idle
 while read -erp $'❯\u00a0' line; do
   echo "$line" >> ~/heard

@@ -116,7 +116,8 @@ async def rowed(
             rowed = Rowed(opened, row)
             if key == "enter":
                 await opened.until(lambda: opened.nav.is_typing_into_agent_terminal, "it takes the keys")
-                await opened.until(lambda: rowed.agent_size == opened.nav._cockpit.get_typing_size(), "its size")
+                layout = opened.nav._cockpit.list_and_pane_layout
+                await opened.until(lambda: rowed.agent_size == layout.get_terminal_size(*size), "its size")
             await opened.until(lambda: rowed.agent_size != (0, 0), "a first screen")
         yield Rowed(opened, row)
 

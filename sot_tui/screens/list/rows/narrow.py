@@ -122,7 +122,12 @@ def _render_facts_and_summary(entry: EntryAppearance) -> Spans:
         if line.state is State.BLOCKED and wanted > _count_cells_beside_facts(entry, facts):
             facts = _render_facts(entry._replace(text=entry.text._replace(word=())))  # the sign says that it asks
         return _render_second_row(entry, facts, summary, kept_cells=wanted)
-    kept_cells = 0 if entry.text.word else min(wanted, _AMPLE_SUMMARY_CELLS)
+    if not entry.text.word:
+        kept_cells = min(wanted, _AMPLE_SUMMARY_CELLS)
+    elif wanted <= _count_cells_beside_facts(entry, facts):
+        kept_cells = wanted
+    else:
+        kept_cells = 0  # the size says more than the start of a summary
     return _render_second_row(entry, facts, summary, kept_cells=kept_cells)
 
 
