@@ -62,7 +62,8 @@ def list_user_inboxes() -> list[Path]:
 def _is_list_ready(screen: str) -> bool:
     inboxes = list_user_inboxes()
     if any(inbox.is_file() and inbox.stat().st_size for inbox in inboxes):
-        return bool(re.search(r"^.\S You ", screen, re.MULTILINE))
+        # A question in the inbox is listed on its sender's line.
+        return bool(re.search(r"^.\S You |^.◆.*\n.  asks[: ]", screen, re.MULTILINE))
     return bool(inboxes) and "? help" in screen and "Loading" not in screen and "Read-only" not in screen
 
 

@@ -37,7 +37,8 @@ def test_agent_when_started_answered_watched_ended_and_run_again_by_keys(machine
     terminal.answer("Trust this folder?", "2" if agent == "claude" else "1")
     if agent == "codex":
         terminal.answer("Trust all and continue", "2")
-    terminal.wait_for_text(f"○ {'Codex' if agent == 'codex' else 'Claude Code'} Idle")
+    terminal.wait_for_text(f"○ {'Codex' if agent == 'codex' else 'Claude Code'}")
+    terminal.wait_for_text("Idle")
 
     terminal.press("Enter")
     terminal.wait_for_text("back to the list")

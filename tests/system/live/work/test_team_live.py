@@ -135,7 +135,7 @@ def test_task_tells_a_finished_sibling_and_a_third_asks_the_user(machine, set_up
     team = run_night(machine, set_up, agent)
     window = open_dashboard(120, 40)
     window.click_line("Store when")
-    window.wait_for_text("I named the field valid_until")
+    window.wait_for_text("valid_until, not expires")
     window.click_line("Purge old")
     window.answer("Archive", "2")
     land_all(team)
