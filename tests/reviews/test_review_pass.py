@@ -42,11 +42,15 @@ async def test_acceptance_of_tasks_survives_a_restart_and_lapses_with_a_change(c
         commit(folder, **{name: f"work_of_{name} = 1\n"})
 
     async def change(opened, name, value):
-        before = opened.fleet.git[str(folders[name])].work
+        folder = str(folders[name])
+        # After a restart, accepted tasks are listed before their folders have been read.
+        opened.nav.select(name)
+        await opened.until(lambda: folder in opened.fleet.git)
+        before = opened.fleet.git[folder].work
         commit(folders[name], **{name: f"work_of_{name} = {value}\n"})
         opened.nav.select("b")
         opened.nav.select(name)
-        await opened.until(lambda: opened.fleet.git[str(folders[name])].work != before)
+        await opened.until(lambda: opened.fleet.git[folder].work != before)
         opened.nav.refresh_on_clock_tick()
 
     put_entries(comm_home, **{name: {"root": str(folder), "state": "idle"} for name, folder in folders.items()})
