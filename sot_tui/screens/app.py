@@ -23,6 +23,7 @@ from sot_tui.screens.internals.app import PatchedApp, get_terminal_driver, write
 from sot_tui.screens.internals.key_parser import get_original_key_press
 from sot_tui.screens.internals.terminal_driver import TerminalDriver
 from sot_tui.screens.key_queue import KeyQueue, PostponableUpdate
+from sot_tui.screens.keyboard.shortcuts import LayoutAdapter
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.redraw_schedule import ACTIVE_SECS, RedrawSchedule
 from sot_tui.screens.terminals import key_values
@@ -114,6 +115,7 @@ class SotApp(PatchedApp):
         )
         self.machine_state = self.dashboard.local
         self.dashboard.on_open = partial(opener.open_shared_screen, self)
+        self._layout_adapter = LayoutAdapter(self.machine_state)
         self._keys = KeyQueue(
             self,
             self._deliver_input_event,
@@ -318,6 +320,12 @@ class SotApp(PatchedApp):
         if isinstance(event, Key | Paste):
             self.app_focus = True
             self._key_delivered_at = monotonic()
+        if isinstance(event, Key):
+            is_for_terminal = self.nav.is_typing_into_agent_terminal
+            adapted = self._layout_adapter.adapt_key(event, self.screen, is_for_terminal=is_for_terminal)
+            if adapted is None:
+                return
+            event = adapted
         if isinstance(event, Paste):
             if self.nav.router.route_key(event.text):
                 return

@@ -157,7 +157,7 @@ class BaseScreen(PatchedScreen[T]):
 
     @property
     def is_text_field_focused(self) -> bool:
-        return self.focused is not None and self.focused.check_consume_key("a", "a")
+        return has_focused_text_field(self)
 
     def observe_key_before_dispatch(self, event: Key) -> None:
         """Called with each key as it was pressed, before any binding or widget gets it."""
@@ -342,6 +342,10 @@ class BaseScreen(PatchedScreen[T]):
             if line is not None:
                 line.update_text()
         self.update_key_hint_line()
+
+
+def has_focused_text_field(screen: Screen[Any]) -> bool:
+    return screen.focused is not None and screen.focused.check_consume_key("a", "a")
 
 
 def format_worker_error(worker: Worker[object]) -> str:

@@ -11,6 +11,7 @@ from textual._xterm_parser import XTermParser
 from textual.keys import Keys
 
 from sot_tui.screens.internals.outer_colours import OSC, OuterColours
+from sot_tui.screens.keyboard import reports
 from sot_tui.screens.terminals import key_values
 
 if TYPE_CHECKING:
@@ -29,10 +30,6 @@ _PASTE_START = "\x1b[200~"
 _PASTE_END = "\x1b[201~"
 _COLOUR_CODE = re.compile(r"\x1b\[[0-9;:]*m")
 """An SGR sequence, such as `ESC [1;31m` for bold red."""
-_XTERM_MODIFIED_KEY = re.compile(r"\A\x1b\[27;(\d+);(\d+)~\Z")
-"""xterm's form of a key with modifiers. Textual knows only kitty's, which has the two numbers the other way round."""
-_IGNORED_SHIFT = {"\x1b[32;2u": " ", "\x1b[127;2u": "\x7f"}
-"""Shift is often still held for a space or Backspace, which must work all the same."""
 SIDE_MARGINS_QUERY = "\x1b[?69$p"
 _SIDE_MARGINS_REPLIES = frozenset({"\x1b[?69;1$y", "\x1b[?69;2$y"})
 """The replies of a terminal that supports left and right margins (DECLRMM): they are on, or off."""
@@ -49,8 +46,22 @@ class _RemappedKeyEvent(events.Key):
         self.pressed = pressed
 
 
-# Textual names a message's handler after its class, so without this line no `on_key` method would get the event.
+class _LayoutKeyEvent(events.Key):
+    """The event for a typed character, which also carries that of the US key that it stands for as a shortcut."""
+
+    def __init__(self, typed: events.Key, us_event: events.Key) -> None:
+        super().__init__(typed.key, typed.character)
+        self.us_event = us_event
+
+
+# Textual names a message's handler after its class, so without these lines no `on_key` method would get the events.
 _RemappedKeyEvent.handler_name = events.Key.handler_name
+_LayoutKeyEvent.handler_name = events.Key.handler_name
+
+
+def get_us_key_event(event: events.Key) -> events.Key | None:
+    """Return the event of the US key that a key stands for as a shortcut, or None if it means only itself."""
+    return event.us_event if isinstance(event, _LayoutKeyEvent) else None
 
 
 def get_original_key_press(event: events.Key) -> KeyPress | None:
@@ -100,7 +111,7 @@ class KeyParser(XTermParser):
             data = rest
             self._recent = "" if found_bracket else before[-len(bracket) :]
             if self._pasted is None:
-                yield from super().feed(part)
+                yield from super().feed(reports.unwrap_long_texts(part))
                 self._pasted = [] if found_bracket else None
                 continue
             self._pasted.append(part)
@@ -117,7 +128,22 @@ class KeyParser(XTermParser):
             return [events.Key(Keys.Ignore, sequence)]
         if sequence in _SIDE_MARGINS_REPLIES:
             self.side_margins_reported = True
-        return self._parse_key(sequence, alt)
+        report = reports.read_key_report(sequence)
+        if report is None:
+            return self._parse_key(sequence, alt)
+        if isinstance(report, reports.Chord):
+            return self._parse_key(report.sequence, alt)
+        return self._make_text_events(report) or [events.Key(Keys.Ignore, sequence)]
+
+    def _make_text_events(self, typed: reports.TypedText) -> list[events.Key]:
+        """Return the events that the same text would have made as plain characters."""
+        key_events = [self._make_character_event(character) for character in typed.text]
+        if len(key_events) == 1 and typed.us_character:
+            return [_LayoutKeyEvent(key_events[0], self._make_character_event(typed.us_character))]
+        return key_events
+
+    def _make_character_event(self, character: str) -> events.Key:
+        return next(iter(super()._sequence_to_key_events(character)))
 
     def _parse_key(self, sequence: str, alt: bool) -> Iterable[events.Key]:
         """Return the key event for one input sequence.
@@ -125,10 +151,7 @@ class KeyParser(XTermParser):
         In `exact` mode, while keys go to an agent, the event names the key that was pressed. Otherwise Textual's own
         event is kept for the bindings, and carries the real key if that differs.
         """
-        kitty_form = _XTERM_MODIFIED_KEY.sub("\x1b[\\2;\\1u", sequence)
-        if kitty_form in _IGNORED_SHIFT:
-            return super()._sequence_to_key_events(_IGNORED_SHIFT[kitty_form])
-        textual_events = super()._sequence_to_key_events(kitty_form, alt)
+        textual_events = super()._sequence_to_key_events(sequence, alt)
         is_plain_character = not alt and len(sequence) <= 1
         if is_plain_character:
             return textual_events

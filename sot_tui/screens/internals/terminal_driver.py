@@ -59,6 +59,8 @@ _TMUX_REDRAW_S = 0.5
 _MODIFIED_KEYS_ON = "\x1b[>4;1m"
 """xterm's modifyOtherKeys. Level 1 changes only the keys that have no code of their own, such as Shift+Enter."""
 _MODIFIED_KEYS_OFF = "\x1b[>4m"
+_KITTY_KEYS_WITH_POSITIONS = "\x1b[<u\x1b[>29u"
+"""Replaces Textual's request for kitty's protocol. Ours adds flag 4: each key's shifted character and its position."""
 _STDOUT = 1
 _STDERR = 2
 
@@ -166,6 +168,8 @@ class TerminalDriver(LinuxDriver):
             super().start_application_mode()  # type: ignore[no-untyped-call]
             if self._writer_thread is not None:
                 self._writer_thread._queue.maxsize = _QUEUED_WRITES
+            if not constants.DISABLE_KITTY_KEY:
+                self.write(_KITTY_KEYS_WITH_POSITIONS)
             self.tab.take_over_title_and_status()
         for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
             signal.signal(number, _ignore_signal)
@@ -345,7 +349,7 @@ class TerminalDriver(LinuxDriver):
     def _dispatch_parsed_input(self, parser: KeyParser, messages: Iterable[Message]) -> KeyParser:
         """Send parsed input messages to the app. Return `parser`, or a new parser if it raised an exception.
 
-        The parser raises on a key code beyond Unicode, or on a key with the event type that some terminals append.
+        Textual's parser raises on some sequences, such as an arrow key with the event type that terminals can append.
         """
         iterator = iter(messages)
         while True:

@@ -1,8 +1,8 @@
 """Pure functions that convert terminal escape sequences and Textual key names to `KeyPress` values for an agent.
 
 Textual's key names lose information: it reports Alt+Enter as Enter, and Alt+F as Ctrl+Right. An agent must get the key
-that was pressed, so sequences are parsed again here with xterm's tables. Unknown ones, such as those of the newer
-keyboard protocol, fall back to Textual's name.
+that was pressed, so sequences are parsed again here with xterm's tables. Unknown ones fall back to Textual's name.
+So do the reports of newer protocols, once `keyboard/reports.py` has simplified them.
 """
 
 from __future__ import annotations
@@ -36,7 +36,6 @@ _FULL_NAMES = {short: full for full, short in KEY_NAME_REPLACEMENTS.items()}
 _KEY = re.compile(
     r"\x1b(?:\[1;(?P<of_letter>\d+)|\[|O(?P<of_function>\d)?)(?P<letter>[ABCDFHPQRS])"  # ESC [1;5A is Ctrl+Up
     r"|\x1b\[(?P<number>\d+)(?:;(?P<of_number>\d+))?~"  # ESC [3;2~ is Shift+Delete
-    r"|\x1b\[27;(?P<of_code>\d+);(?P<code>\d+)~"  # ESC [27;5;13~ is Ctrl+Enter
     r"|\x1b\[\[(?P<console>[A-E])"  # ESC [[A is F1 on the Linux console
 )
 """The escape sequence of a special key. Each of the "of_" groups holds the modifiers of one form."""
@@ -64,14 +63,11 @@ def parse_key_sequence(sequence: str, *, complete: bool = False) -> KeyPress | N
     if match is None:
         return None
     parts = match.groupdict()
-    modifiers = next((parts[name] for name in ("of_letter", "of_function", "of_number", "of_code") if parts[name]), "1")
+    modifiers = next((parts[name] for name in ("of_letter", "of_function", "of_number") if parts[name]), "1")
     if parts["letter"]:
         name = _LETTERS[parts["letter"]]
     elif parts["console"]:
         name = f"f{ord(parts['console']) - ord('A') + 1}"
-    elif parts["code"]:
-        key = _parse_character(chr(min(int(parts["code"]), 0x10FFFF)))
-        return None if key is None else _apply_modifiers(key, int(modifiers))
     else:
         name = _NUMBERS.get(int(parts["number"]), "")
     return _apply_modifiers(KeyPress(name), int(modifiers)) if name else None
