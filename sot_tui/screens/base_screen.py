@@ -12,6 +12,7 @@ from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, ParamSpec, TypeVar
 
 from textual import on, work
+from textual.containers import VerticalScroll
 from textual.events import Key, MouseDown, ScreenResume
 from textual.screen import ModalScreen, Screen
 from textual.widget import AwaitMount, Widget
@@ -385,6 +386,26 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
         elif self._usual_subtitle is None:
             self._usual_subtitle = frame.border_subtitle or ""
             frame.border_subtitle = show.make_sanitized_content("Waiting for the background service · Esc cancels")
+
+    def find_step_of_letter(self, event: Key) -> int:
+        """Return 1 or -1 if a letter moves down or up in lists, as `j` and `k` do, and has no other meaning here."""
+        letter = event.character or ""
+        if not letter.isalpha() or actions.find_action_name_for_character(letter, self.active_context):
+            return 0
+        name = actions.find_action_name_for_character(letter, actions.KeyContext.LISTS)
+        return {"down": 1, "up": -1}.get(name or "", 0)
+
+    @on(Key)
+    def _scroll_on_list_letter(self, event: Key) -> None:
+        step = self.find_step_of_letter(event)
+        if step:
+            self.scroll_text(step)
+
+    def scroll_text(self, lines: int) -> None:
+        """Scroll the first part of the dialog that is too long to show whole."""
+        part = next((part for part in self.query(VerticalScroll) if part.max_scroll_y), None)
+        if part:
+            part.scroll_relative(y=lines, animate=False, immediate=True)
 
     def usable_width(self, max_width: int) -> int:
         """Return the usable text width of a dialog at most `max_width` wide. Border and padding take four cells."""

@@ -134,6 +134,11 @@ class HelpScreen(Dialog[None]):
 
     key_down = key_pagedown = key_end = on_mouse_scroll_down
 
+    def scroll_text(self, lines: int) -> None:
+        if lines > 0:
+            self.on_mouse_scroll_down()
+        super().scroll_text(lines)
+
     def on_click(self, event: Click) -> None:
         """Run the action of the clicked key. A click on or outside the border closes the dialog."""
         text = self.get_cached_child("help-text", show.SanitizedTextWidget)

@@ -24,6 +24,7 @@ from sot_tui.screens.text_box.field_draft import FieldDraft, note_restored
 from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
 from sot_tui.screens.widgets.status_lines import KeyHintLine
+from sot_tui.screens.widgets.tick_list import TickList
 from sot_tui.work.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 
 if TYPE_CHECKING:
@@ -71,25 +72,6 @@ class _WrappingField(SanitizedTextArea):
                 self.screen.focus_previous()
             else:
                 self.screen.focus_next()
-
-
-class _OfferList(OptionList):
-    """The steps that can be ticked. Moving past either end goes on to the next field."""
-
-    def on_key(self, event: Key) -> None:
-        index = self.highlighted or 0
-        if event.key == "space":
-            self.action_select()
-        elif event.key == "up" and index == 0:
-            self.screen.focus_previous()
-        elif event.key == "down" and index == self.option_count - 1:
-            self.screen.focus_next()
-        elif event.key in {"up", "down"}:
-            self.highlighted = index + (1 if event.key == "down" else -1)
-        else:
-            return
-        event.stop()
-        event.prevent_default()
 
 
 def _format_offer(offer: OfferedStep, *, is_ticked: bool) -> Content:
@@ -167,7 +149,7 @@ class ProjectDialog(YesNoDialog[bool]):
                 with Horizontal(id="project-offers"):
                     yield show.SanitizedTextWidget(show.make_sanitized_content("Also run"), classes="project-label")
                     labels = (_format_offer(offer, is_ticked=False) for offer in self._question.offers)
-                    yield _OfferList(*labels, compact=True)
+                    yield TickList(*labels, compact=True)
             if self._question.notes or self._question.offers:
                 with VerticalScroll(id="project-notes"):
                     yield show.SanitizedTextWidget(id="project-scripts", classes="-script")
@@ -192,7 +174,7 @@ class ProjectDialog(YesNoDialog[bool]):
     def _show_added_offers(self) -> None:
         """Tick the offers that the fields contain, and show what those run."""
         scripts = []
-        for ticks in self.query(_OfferList):
+        for ticks in self.query(TickList):
             for index, offer in enumerate(self._question.offers):
                 is_ticked = offer.is_in(self._get_field(offer).text)
                 ticks.replace_option_prompt_at_index(index, _format_offer(offer, is_ticked=is_ticked))
@@ -219,7 +201,7 @@ class ProjectDialog(YesNoDialog[bool]):
             notes.styles.max_height = max(1, height - above - _FIXED_ROWS - (0 if is_tight else _BLANK_ROWS))
 
     def action_up(self) -> None:
-        stops = [self._fields[-1], *self.query(RadioGroup), *self.query(_OfferList)]
+        stops = [self._fields[-1], *self.query(RadioGroup), *self.query(TickList)]
         self.set_focus(self._fields[-1] if self.focused is self._when else stops[-1])
 
     def action_down(self) -> None:

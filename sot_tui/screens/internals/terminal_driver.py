@@ -56,10 +56,10 @@ _FOREGROUND_POLL_S = 0.25
 """Shells send no signal when they bring a running job to the foreground."""
 _TMUX_REDRAW_S = 0.5
 """Time for tmux to redraw a pane that has switched screens. Until then it may drop a status report."""
-_MODIFIED_KEYS_ON = "\x1b[>4;1m"
+MODIFIED_KEYS_ON = "\x1b[>4;1m"
 """xterm's modifyOtherKeys. Level 1 changes only the keys that have no code of their own, such as Shift+Enter."""
 _MODIFIED_KEYS_OFF = "\x1b[>4m"
-_KITTY_KEYS_WITH_POSITIONS = "\x1b[<u\x1b[>29u"
+KITTY_KEYS_ON = "\x1b[<u\x1b[>29u"
 """Replaces Textual's request for kitty's protocol. Ours adds flag 4: each key's shifted character and its position."""
 _STDOUT = 1
 _STDERR = 2
@@ -169,7 +169,7 @@ class TerminalDriver(LinuxDriver):
             if self._writer_thread is not None:
                 self._writer_thread._queue.maxsize = _QUEUED_WRITES
             if not constants.DISABLE_KITTY_KEY:
-                self.write(_KITTY_KEYS_WITH_POSITIONS)
+                self.write(KITTY_KEYS_ON)
             self.tab.take_over_title_and_status()
         for number in (signal.SIGTTIN, signal.SIGTTOU):  # Textual resets them at every start
             signal.signal(number, _ignore_signal)
@@ -183,7 +183,7 @@ class TerminalDriver(LinuxDriver):
         super()._enable_mouse_support()
         if not self._asked_for_modified_keys and not constants.DISABLE_KITTY_KEY:
             self._asked_for_modified_keys = True
-            self.write(_MODIFIED_KEYS_ON)
+            self.write(MODIFIED_KEYS_ON)
 
     def resume_application_mode(self) -> None:
         """Take the terminal back after an editor or SIGSTOP."""

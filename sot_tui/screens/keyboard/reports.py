@@ -148,16 +148,23 @@ def _interpret(report: _Report) -> TypedText | Chord:
 def _work_out_text(report: _Report) -> str:
     """Return what a key typed, for a terminal that does not say. kitty 0.26 says so only for ASCII."""
     has_shift = Modifiers.SHIFT in report.modifiers
-    character = (report.shifted or _capitalize(report.key)) if has_shift else report.key
+    character = report.key
+    # After a dead key, the key is the composed capital, and the shifted character lacks the accent.
+    if has_shift and not character.isupper():
+        character = report.shifted or _capitalize(character)
     if Modifiers.CAPS_LOCK not in report.modifiers:
         return character
-    return character.lower() if has_shift else _capitalize(character)
+    return _lower(character) if has_shift else _capitalize(character)
 
 
 def _capitalize(character: str) -> str:
     # No keyboard turns `ß` into `SS`, or the micro sign into a Greek capital.
     capital = character.upper()
     return capital if len(capital) == 1 and character != _MICRO_SIGN else character
+
+
+def _lower(character: str) -> str:
+    return character.lower()[0]  # Python turns the Turkish `İ` into two characters
 
 
 def _find_us_character(report: _Report) -> str:
@@ -189,8 +196,9 @@ def _make_chord(report: _Report, held: Modifiers) -> Chord:
     position = report.position or layouts.guess_position(report.key)
     key = layouts.find_us_key(report.key, position)
     if Modifiers.SHIFT not in held:
-        return Chord(key or report.key, held)
+        key = key or report.key
+        return Chord(_lower(key) if Modifiers.CTRL in held else key, held)  # Ctrl+S is the same with Caps Lock
     shifted = layouts.shift_us_key(key) if key else report.shifted
     if shifted and not shifted.isalpha() and shifted != " ":
         return Chord(shifted, held & ~Modifiers.SHIFT)  # Alt+Shift+. is Alt+>
-    return Chord((key or report.key).lower(), held)
+    return Chord(_lower(key or report.key), held)

@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
 from sot_tui.engine.client import RememberLeftOutFiles
 from sot_tui.screens import show
+from sot_tui.screens.widgets.tick_list import TickList
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from textual.content import Content
-    from textual.events import Key
+    from textual.widgets import OptionList
 
     from sot_tui.engine.client import UncommittedFile
     from sot_tui.screens.window_state import MachineState
@@ -26,11 +26,10 @@ _BOX_CELLS = 5
 """The width of a checkbox and the scrollbar."""
 
 
-class FileChoice(OptionList):
+class FileChoice(TickList):
     """A list of files with checkboxes.
 
-    Space, Enter or a click ticks a file, and then `changed` gets the names of all ticked files. The engine remembers
-    the others.
+    After each tick, `changed` gets the names of all ticked files. The engine remembers the others.
     """
 
     def __init__(self, machine: MachineState, changed: Callable[[tuple[str, ...]], None]) -> None:
@@ -71,18 +70,6 @@ class FileChoice(OptionList):
         name = show.make_sanitized_content(f"[{'x' if file.name in self._ticked else ' '}] {path}")
         note = "  also has earlier edits" if file.is_shared else "  changed before the agent started"
         return name + show.make_sanitized_content(note if file.is_earlier else "", "$second")
-
-    def on_key(self, event: Key) -> None:
-        """Tick with Space, and let the arrow keys leave the list at either end instead of wrapping around."""
-        if event.key == "space":
-            self.action_select()
-        elif event.key == "up" and not self.highlighted:
-            self.screen.focus_previous()
-        elif event.key == "down" and self.highlighted == self.option_count - 1:
-            self.screen.focus_next()
-        else:
-            return
-        event.stop()
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         file = self._files[event.option_index]

@@ -22,7 +22,7 @@ from sot_tui.screens.text_box.sanitized import SanitizedTextArea
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from textual.events import Click, Key
+    from textual.events import Click, Key, MouseEvent
     from textual.widget import Widget
 
     from sot_tui.screens.text_box.attaching import Destination
@@ -125,6 +125,17 @@ class CompletionMenu(show.SanitizedTextWidget):
         label = f"{'▌' if is_selected else ' '}{label} "
         row = Content(show.fit_to_width(f"{label} {show.sanitize(item.detail)}".rstrip(), cells))
         return row.stylize("b $primary" if is_selected else "", 0, len(label)).stylize("$second", len(label))
+
+    def on_mouse_scroll_down(self, event: MouseEvent) -> None:
+        self._move_by_wheel(event, 1)
+
+    def on_mouse_scroll_up(self, event: MouseEvent) -> None:
+        self._move_by_wheel(event, -1)
+
+    def _move_by_wheel(self, event: MouseEvent, step: int) -> None:
+        event.stop()
+        if 0 <= self._index + step < len(self._completions.items):
+            self.move(step)
 
     def on_click(self, event: Click) -> None:
         event.stop()

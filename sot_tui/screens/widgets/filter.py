@@ -20,8 +20,8 @@ from sot_tui.screens.widgets.field import TextField
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-_ALLOWED_INPUT = r"[^\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff]*"
-"""Allowed input: no terminal control characters and no invisible characters."""
+_ALLOWED_INPUT = r"[^\x00-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]*"
+"""Allowed input: no terminal control characters and no invisible ones except the joiners that spelling needs."""
 _MAX_LENGTH = 200
 FILTER_INPUT_ID = "filter-text"
 

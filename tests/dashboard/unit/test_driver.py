@@ -75,4 +75,4 @@ def test_driver_skips_frames_while_it_is_behind_and_survives_input_that_breaks_t
     driver.draw_frame(None)
     assert set(queue.queue) == {"old", ""}
     driver.outer_colours = OuterColours()
-    assert driver._dispatch_parsed_input(parser, parser.feed("\x1b[9999999u")) is not parser
+    assert driver._dispatch_parsed_input(parser, parser.feed("\x1b[1;1:1A")) is not parser

@@ -93,7 +93,7 @@ def test_keys_that_other_programs_lose_are_recognized(data: str, key: KeyPress) 
     assert got(data) == [key]
 
 
-@pytest.mark.parametrize("data", ["\x1b[97;9u", "\x1b[1;9A", "\x1b[57358u"])
+@pytest.mark.parametrize("data", ["\x1b[97;9u", "\x1b[1;9A", "\x1b[57362u"])
 def test_key_that_cannot_be_passed_to_any_agent_gives_no_value(data: str) -> None:
     assert got(data) == [None]
 

@@ -1,0 +1,36 @@
+"""A list of checkboxes inside a dialog's form."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.widgets import OptionList
+
+from sot_tui.screens.base_screen import Dialog
+
+if TYPE_CHECKING:
+    from textual.events import Key
+
+
+class TickList(OptionList):
+    """Space, Enter or a click selects a line. The arrow keys go on to the next field at either end.
+
+    `j` and `k` stop at the ends, because the next field may be a text that they would be typed into.
+    """
+
+    def on_key(self, event: Key) -> None:
+        index = self.highlighted or 0
+        last = self.option_count - 1
+        step = {"up": -1, "down": 1}.get(event.key) or self.query_ancestor(Dialog).find_step_of_letter(event)
+        if event.key == "space":
+            self.action_select()
+        elif event.key == "up" and index == 0:
+            self.screen.focus_previous()
+        elif event.key == "down" and index == last:
+            self.screen.focus_next()
+        elif step:
+            self.highlighted = max(0, min(last, index + step))
+        else:
+            return
+        event.stop()
+        event.prevent_default()
