@@ -30,6 +30,9 @@ TABLE = AgentDefinition(
     conversation="sessions/*/*/*/rollout-*-{id}.jsonl",
     titles=(("blocked", r"^\[ [!.] \] Action Required"),),
     app="codex",
+    # The spacing marks that Unicode lists as Grapheme_Extend, such as the Bengali and Tamil AA.
+    zero_width_marks="\u09be\u09d7\u0b3e\u0b57\u0bbe\u0bd7\u0cc0\u0cc2\u0cc7\u0cc8\u0cca\u0ccb\u0cd5\u0cd6"
+    "\u0d3e\u0d57\u0dcf\u0ddf\u1b35\u1b44\ua9c0",
     reports_done=True,
     headings=(
         ("question", r"\AQuestion \d+/\d+"),

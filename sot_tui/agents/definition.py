@@ -150,6 +150,8 @@ class AgentDefinition(NamedTuple):
     """Who gets what the agent reads, unless the user has configured another provider."""
     app: str = ""
     """The `app` name in the agent's status reports (OSC 7501)."""
+    zero_width_marks: str = ""
+    """The spacing marks for which the agent counts no column when it lays out its screen."""
     format_1_prompt: str = ""
     """The first prompt sent by rows in stored format 1, which identifies their conversations."""
     turn_over: str = ""

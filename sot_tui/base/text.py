@@ -39,6 +39,47 @@ UNSAFE_CODE_POINTS = _REPLACEMENTS.keys()
 MAX_LINE_CHARS = 2000
 """The most characters of an untrusted line that are displayed. No screen is wider, and no summary needs more."""
 
+ZERO_WIDTH_JOINER = "\u200d"
+WORD_JOINER = "\u2060"
+JOINERS = frozenset("\u200b\u200c\u200d")
+"""The zero-width space, non-joiner and joiner."""
+_SCRIPTS_WITH_JOINERS = (("\u0620", "\u109f"), ("\u1780", "\u18af"))
+"""Arabic, the scripts of India, Thai, Lao, Tibetan and Myanmar; Khmer and Mongolian."""
+
+
+def is_spelling_joiner(text: str, index: int) -> bool:
+    """Return whether the character at `index` is one of `JOINERS` and part of ordinary spelling, as in Persian.
+
+    It must touch a script that uses them. The second in a row never counts, because a run of them can hide text.
+    """
+    if text[index] not in JOINERS:
+        return False
+    before = text[index - 1] if index else ""
+    after = text[index + 1 : index + 2]
+    if before in JOINERS:
+        return False
+    return any(first <= char <= last for char in before + after for first, last in _SCRIPTS_WITH_JOINERS)
+
+
+def compose(text: str) -> str:
+    """Return text with its accents composed (NFC), so that a search finds a word however it was typed."""
+    if text.isascii():
+        return text
+    import unicodedata  # noqa: PLC0415  (slow to import)
+
+    return unicodedata.normalize("NFC", text)
+
+
+def make_search_pattern(word: str) -> str:
+    """Return a regular expression that finds a word on the screen, with its accents composed or not."""
+    import re  # noqa: PLC0415  (slow to import)
+    import unicodedata  # noqa: PLC0415  (slow to import)
+
+    spellings = dict.fromkeys((word, compose(word), unicodedata.normalize("NFD", word)))
+    pattern = "|".join(map(re.escape, spellings))
+    # Claude Code prints a word joiner after each joiner.
+    return f"(?:{pattern})".replace(ZERO_WIDTH_JOINER, f"{ZERO_WIDTH_JOINER}{WORD_JOINER}?")
+
 
 def sanitize_line(text: str, limit: int = MAX_LINE_CHARS) -> str:
     """Replace control characters, surrogates and direction overrides with harmless visible symbols.

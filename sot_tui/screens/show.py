@@ -20,6 +20,7 @@ from textual.widgets import Static
 from sot_tui.base import clock
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.fleet.values import State
+from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import clear_cached_size
 
 if TYPE_CHECKING:
@@ -65,11 +66,8 @@ ELLIPSIS = "…"
 
 _SHORT_CHARS = 400
 """Strings up to this length are cached after sanitising."""
-_MARKS_IN_A_ROW = 2
 _REGIONAL_A = 0x1F1E6
 _SKIN_TONES = range(0x1F3FB, 0x1F400)
-_FILLERS = frozenset("\u115f\u1160\u3164\uffa0")
-_LOOSE_JAMO = range(0x1160, 0x1200)
 
 
 def sanitize(text: str) -> str:
@@ -101,25 +99,23 @@ def _replace_uncertain_width_characters(text: str) -> str:
     """Replace or drop characters whose width differs between terminals.
 
     Terminals disagree on emoji with variation selectors, joined emoji, skin tones and flags, and support different
-    Unicode versions.
+    Unicode versions. Letters are not normalised, so that what the user copies from the screen is what was written.
     """
     if text.isascii():
         return text
     shown: list[str] = []
-    marks = 0
-    for char in unicodedata.normalize("NFC", text):
+    for index, char in enumerate(text):
         category = unicodedata.category(char)
         code = ord(char)
-        if category in {"Mn", "Me", "Mc"}:
-            marks += 1
-            # A leading combining mark would attach to the previous column.
-            if shown and marks <= _MARKS_IN_A_ROW and not 0xFE00 <= code <= 0xFE0F:
-                shown.append(char)
-            continue
-        marks = 0
-        if category in {"Cn", "Co", "Cs"} or code in _LOOSE_JAMO:
+        if letters.is_trailing_jamo(char) and not (shown and letters.can_take_jamo(shown[-1])):
             shown.append("\ufffd")
-        elif char in _FILLERS:
+        elif letters.is_attached(char):
+            # A leading combining mark would attach to the previous column.
+            if shown:
+                shown[-1] = letters.attach(shown[-1], char, text[index + 1 : index + 2])
+        elif category in {"Cn", "Co", "Cs"}:
+            shown.append("\ufffd")
+        elif char in letters.FILLERS:
             shown.append(" ")
         # A flag is a pair of regional indicators, which are shown as the country's letters.
         elif 0 <= code - _REGIONAL_A < 26:
@@ -135,7 +131,13 @@ def fit_to_width(text: str, cells: int) -> str:
         return ""
     if cell_len(text) <= cells:
         return set_cell_size(text, cells)
-    return set_cell_size(set_cell_size(text, cells - 1).rstrip() + ELLIPSIS, cells)
+    return set_cell_size(_cut_to_width(text, cells - 1) + ELLIPSIS, cells)
+
+
+def _cut_to_width(text: str, cells: int) -> str:
+    """Return the start of a text that fits in `cells` cells, without trailing spaces. No letter loses a mark."""
+    head = set_cell_size(text, cells).rstrip()
+    return text[: letters.find_cut(text, len(head))].rstrip()
 
 
 def align_right(text: str, cells: int) -> str:
@@ -173,7 +175,7 @@ def _wrap_and_truncate(text: str, max_width: int, lines: int) -> list[str]:
     """Wrap text into at most `lines` lines of `max_width` cells, at spaces if possible. The last is truncated."""
     rows: list[str] = []
     while len(rows) < lines - 1 and cell_len(text) > max_width:
-        head = set_cell_size(text, max_width).rstrip()
+        head = _cut_to_width(text, max_width)
         space = head.rfind(" ")
         ends_inside_word = len(text) > len(head) and text[len(head)] != " "
         at = space if space > 0 and ends_inside_word else len(head)
@@ -187,7 +189,7 @@ def shorten_to_lines(text: str, max_width: int, lines: int) -> str:
     kept = text[: max_width * lines]
     shown = text
     while kept and any(islice(wrap_text(shown, max_width), lines, None)):
-        kept = kept.rpartition(" ")[0] if " " in kept[-max_width:] else kept[:-1]
+        kept = kept.rpartition(" ")[0] if " " in kept[-max_width:] else kept[: letters.find_cut(kept, len(kept) - 1)]
         shown = f"{kept} …"
     return shown
 
@@ -226,14 +228,16 @@ def _wrap_non_ascii_text(text: str, max_width: int) -> Iterator[str]:
                 used = 0
                 since_space = 0
                 continue
-            end = space if space > start else at
-            yield text[start:end]
-            if end == space:  # the unfinished word moves to the next line
-                start = end + 1
+            # The unfinished word moves to the next line. If it is the only one, just the unfinished letter does.
+            if space > start and since_space + cells <= max_width:
+                yield text[start:space]
+                start = space + 1
                 used = since_space
             else:
+                end = start + letters.find_cut(text[start : at + 1], at - start)
+                yield text[start:end]
                 start = end
-                used = 0
+                used = cell_len(text[start:at])
             space = -1
             since_space = 0
         used += cells

@@ -167,7 +167,7 @@ class _CharWidthCache(dict[str, int]):
 
 
 def _char_width(char: str) -> int:
-    """Return a character's width in columns, as wcwidth does.
+    """Return a character's width in columns, as wcwidth does, except for flags and spacing marks.
 
     The wcwidth tables take 2 MB, so `unicodedata` is used for the characters on which the two agree.
     """
@@ -177,7 +177,8 @@ def _char_width(char: str) -> int:
     # The joiner, the variation selectors and the combining accents.
     if char in "\u200d\ufe0e\ufe0f" or "\u0300" <= char <= "\u036f":
         return 0
-    if (category[0] in "LNPS" or category in {"Zs", "Co"}) and not any(
+    # wcwidth gives a spacing mark (Mc) no column. The C library gives it one, and so do tmux, shells and agents.
+    if (category[0] in "LNPS" or category in {"Zs", "Co", "Mc"}) and not any(
         low <= ord(char) <= high for low, high in _IRREGULAR_WIDTHS
     ):
         return 2 if unicodedata.east_asian_width(char) in {"W", "F"} else 1

@@ -10,6 +10,7 @@ import re
 from collections import deque
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import catalog
 from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
@@ -413,8 +414,14 @@ class SequenceInterpreter:
             return
         self._reports.append((REPORT, text))
         # A report with an id is about a background task, not about the program itself.
-        if not any(field.startswith("id=") for field in text.split(":")):
-            self._status = text
+        fields = text.split(":")
+        if any(field.startswith("id=") for field in fields):
+            return
+        self._status = text
+        # The program moves the cursor by its own widths, so with any others it would overwrite its text.
+        app = next((field.removeprefix("app=") for field in fields if field.startswith("app=")), "")
+        agent = catalog.find_agent_by_app_name(app)
+        self._grid.zero_width_marks = frozenset(agent.zero_width_marks if agent else "")
 
     def _reply_device_attributes(self, request: int = 0) -> None:
         if request == 0:

@@ -235,6 +235,7 @@ INTENDED_DIFFERENCES: dict[str, tuple[str, list[str]]] = {
         ["abcdefghabcd      ef"],
     ),
     "tmux keeps 21 bytes of a cell": ("👨\u200d👩\u200d👧\u200d👦|", ["👨\u200d👩\u200d👧\u200d👦|"]),
+    "tmux gives the letter after a joiner no column": ("ශ්\u200dර\x1b[3G|", ["ශ්\u200dර|"]),
     "tmux loses a joiner behind ASCII": ("a\u200dw", ["a\u200dw"]),
     "tmux has a row go on in the next one also after a line feed ended it": (
         "x" * 25 + "\x1b[1;1H\r\n\bQ",

@@ -7,6 +7,9 @@ from operator import attrgetter
 from typing import TYPE_CHECKING
 from zlib import crc32
 
+from sot_tui.base.text import WORD_JOINER, ZERO_WIDTH_JOINER
+from sot_tui.screens.output.screen_cells import find_uncertain_words, make_cell
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -15,6 +18,8 @@ if TYPE_CHECKING:
 
 RESET_STYLE = "\x1b[0m"
 _END_LINK = "\x1b]8;;\x1b\\"
+_START_WRAPPING = "\x1b[?7h"
+_STOP_WRAPPING = "\x1b[?7l"
 _MIN_ERASED_CELLS = 10
 """Fewer spaces are shorter than the sequences that erase them and move past them."""
 _STYLE = attrgetter("style")
@@ -60,7 +65,32 @@ class EscapeWriter:
     def draw_cells(self, line: Sequence[OuterTerminalCell], y: int, start: int, end: int) -> None:
         """Draw the columns of a line from `start` up to `end`."""
         x = start
-        for style, group in groupby(line[start:end], _STYLE):
+        for word_start, word_end in find_uncertain_words(line, start, end):
+            self._draw_run(line[x:word_start], x, y, len(line))
+            self._draw_uncertain_word(line[word_start:word_end], word_start, y, len(line))
+            x = word_end
+        self._draw_run(line[x:end], x, y, len(line))
+        if end == len(line):  # the cursor stops at the edge, and characters of uncertain width may have shifted it
+            self._cursor = None
+
+    def _draw_uncertain_word(self, word: Sequence[OuterTerminalCell], x: int, y: int, screen_width: int) -> None:
+        """Draw a word so that nothing else moves, whatever width the terminal gives it.
+
+        Its columns are cleared first, in case it takes fewer. It is then sent in one piece, so that it can be shaped.
+        """
+        self._draw_run([make_cell(" ", cell.style) for cell in word], x, y, screen_width)
+        last = word[-1]
+        if x + len(word) == screen_width and len(last.text) > 1:
+            # Without wrapping, tmux's cursor never passes the last column, and the marks would go to the letter before.
+            text = f"{_START_WRAPPING}{last.text[0]}{_STOP_WRAPPING}{last.text[1:]}"
+            word = [*word[:-1], make_cell(text, last.style)]
+        self._draw_run(word, x, y, screen_width)
+        if last.text.endswith(ZERO_WIDTH_JOINER):
+            self._parts.append(WORD_JOINER)  # or tmux would join the next symbol to the word, even a distant border
+        self._cursor = None
+
+    def _draw_run(self, run: Sequence[OuterTerminalCell], x: int, y: int, screen_width: int) -> None:
+        for style, group in groupby(run, _STYLE):
             cells = list(group)
             text = "".join(map(_TEXT, cells))
             self.move_cursor_to(x, y)
@@ -69,13 +99,11 @@ class EscapeWriter:
             blanks = len(text) - len(text.rstrip(" ")) if self._erases_in_colour and cells[-1].is_blank else 0
             if blanks >= _MIN_ERASED_CELLS:
                 # EL erases to the end of the line, and ECH a number of cells. Neither moves the cursor.
-                self._parts += (text[:-blanks], "\x1b[K" if x == len(line) else f"\x1b[{blanks}X")
+                self._parts += (text[:-blanks], "\x1b[K" if x == screen_width else f"\x1b[{blanks}X")
                 self._cursor = (x - blanks, y)
             else:
                 self._parts.append(text)
                 self._cursor = (x, y)
-        if end == len(line):  # the cursor stops at the edge, and characters of uncertain width may have shifted it
-            self._cursor = None
 
     def scroll(self, region: ScrollRegion, screen_width: int) -> None:
         """Add the sequences that scroll a region: set the terminal's scroll margins, scroll, and reset them."""

@@ -10,13 +10,17 @@ import re
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import repeat
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from rich.cells import split_graphemes
+from rich import cells as rich_cells
 
+from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import get_sgr_codes
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
     from rich.color import ColorSystem
     from textual.strip import Strip
 
@@ -29,6 +33,7 @@ _BACKGROUND = re.compile(r"(4|10)\d\b")
 _INVISIBLE_ON_SPACE = frozenset({"1", "2", "3"})
 """Bold, dim and italic."""
 _FIRST_EMOJI = "\U0001f000"
+_HAS_UNCERTAIN_WIDTH = attrgetter("has_uncertain_width")
 
 
 @dataclass(frozen=True, eq=False, slots=True)
@@ -52,7 +57,9 @@ class OuterTerminalCell:
     is_blank: bool = False
     """Whether the cell shows only its background colour, so that erasing can draw it."""
     has_uncertain_width: bool = False
-    """Whether terminals disagree about its width, as they do for emoji and joined characters."""
+    """Whether terminals disagree about its width, as they do for emoji and for letters with marks."""
+    is_script_letter: bool = False
+    """Whether it is a letter or a spacing mark beyond ASCII, which a terminal may shape with its neighbours."""
 
 
 UNKNOWN_CELL = OuterTerminalCell(" ", SgrStyle())
@@ -78,7 +85,32 @@ def split_into_cells(strip: Strip, color_system: ColorSystem) -> list[OuterTermi
 @lru_cache(16384)
 def make_cell(text: str, style: SgrStyle) -> OuterTerminalCell:
     is_blank = text == " " and not style.link and _INVISIBLE_ON_SPACE.issuperset(re.findall(r"\d+", style.attributes))
-    return OuterTerminalCell(text, style, is_blank, has_uncertain_width=len(text) > 1 or text >= _FIRST_EMOJI)
+    if text.isascii():
+        return OuterTerminalCell(text, style, is_blank)
+    is_spacing_mark = letters.is_spacing_mark(text[0])
+    return OuterTerminalCell(
+        text,
+        style,
+        has_uncertain_width=len(text) > 1 or text >= _FIRST_EMOJI or is_spacing_mark,
+        is_script_letter=text[0].isalpha() or is_spacing_mark,
+    )
+
+
+def find_uncertain_words(line: Sequence[OuterTerminalCell], start: int, end: int) -> Iterator[tuple[int, int]]:
+    """Yield the column range of each word between `start` and `end` that a terminal may draw at another width."""
+    if not any(map(_HAS_UNCERTAIN_WIDTH, line[start:end])):
+        return
+    x = start
+    while x < end:
+        if not line[x].is_script_letter:
+            x += 1
+            continue
+        first = x
+        # The right half of a wide letter has no text.
+        while x < end and (line[x].is_script_letter or not line[x].text):
+            x += 1
+        if any(map(_HAS_UNCERTAIN_WIDTH, line[first:x])):
+            yield first, x
 
 
 @lru_cache(1024)
@@ -88,7 +120,7 @@ def _split_styled_text_into_cells(text: str, style: SgrStyle) -> tuple[str, tupl
         return "", tuple(map(make_cell, text, repeat(style)))
     leading_marks = ""
     cells: list[OuterTerminalCell] = []
-    for start, end, width in split_graphemes(text)[0]:
+    for start, end, width in rich_cells.split_graphemes(text)[0]:
         if width:
             cells += [make_cell(text[start:end], style), *[make_cell("", style)] * (width - 1)]
         else:

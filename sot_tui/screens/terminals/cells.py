@@ -1,7 +1,8 @@
 """Converts the cells of an agent's terminal to Textual strips (rendered lines), keeping each cell in its columns.
 
-An agent's output is untrusted, so a cell shows one character with at most two combining marks. A character is replaced
-if it could control the user's terminal, combine with its neighbour, or be wider or narrower than its cell.
+An agent's output is untrusted, so a cell shows one character with the marks that `screens/letters.py` allows. A
+character is replaced if it could control the user's terminal, combine with its neighbour, or be wider or narrower than
+its cell.
 
 A line's width is then taken from its cells, never measured from its text. Terminals disagree on the width of combined
 characters, and one wrong width would shift the rest of the line.
@@ -11,7 +12,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from functools import lru_cache
+from functools import lru_cache, reduce
 from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING
@@ -24,7 +25,9 @@ from textual.filter import LineFilter
 from textual.strip import Strip
 
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import get_color_system, set_sgr_codes
+from sot_tui.screens.terminals.spacing_marks import SpreadRow, spread_row
 from sot_tui.wake.cells import NAMED_COLORS, PLAIN
 from sot_tui.wake.passthrough import sanitize_link
 
@@ -37,14 +40,10 @@ if TYPE_CHECKING:
     from sot_tui.screens.terminals.colours import OuterPalette, TerminalPalette
 
 _REPLACED = "\ufffd"
-_MAX_MARKS = 2
-"""The maximum combining marks per character. More would overlap the neighbouring cells."""
 _UNSAFE_CATEGORIES = frozenset({"Cc", "Cf", "Cn", "Cs", "Zl", "Zp"})
 """Unicode categories of control, invisible and unassigned characters. Private use is allowed: shell prompts need it."""
 _SKIN_TONES = range(0x1F3FB, 0x1F400)
 _REGIONAL_A = 0x1F1E6
-_FILLERS = frozenset("\u115f\u1160\u3164\uffa0")
-_LOOSE_JAMO = range(0x1160, 0x1200)
 _FIRST_EXTENDED_UNDERLINE = 3
 """The first underline kind (curly) that a Rich style cannot express."""
 _META = "underline"
@@ -69,9 +68,9 @@ def sanitize_cell(data: str, columns: int) -> str:
     base = data[:1]
     marks = data[1:]
     code = ord(base) if base else 0x20
-    if not base or base in _FILLERS:
+    if not base or base in letters.FILLERS:
         return " " * columns
-    if unicodedata.category(base) in _UNSAFE_CATEGORIES or unicodedata.combining(base) or code in _LOOSE_JAMO:
+    if unicodedata.category(base) in _UNSAFE_CATEGORIES or letters.is_attached(base):
         return _REPLACED + " " * (columns - 1)
     if 0 <= code - _REGIONAL_A < 26:  # two of them would be a flag, which terminals disagree about
         base = chr(ord("A") + code - _REGIONAL_A)
@@ -79,11 +78,7 @@ def sanitize_cell(data: str, columns: int) -> str:
     elif code in _SKIN_TONES:
         base = " "
         marks = ""
-    # Variation selectors are dropped, because they can change a character's width.
-    safe_marks = [
-        mark for mark in marks if unicodedata.category(mark) in {"Mn", "Me"} and not 0xFE00 <= ord(mark) <= 0xFE0F
-    ]
-    text = base + "".join(safe_marks[:_MAX_MARKS])
+    text = reduce(letters.attach, filter(letters.is_attached, marks), base)
     for drawn in (text, base):
         width = cell_len(drawn)
         if width <= columns:
@@ -109,13 +104,26 @@ def render_row(
         runs = groupby(row[:end], _ATTRIBUTES)
         segments = [Segment("".join(map(_DATA, run)), _cell_style(attributes, palette)) for attributes, run in runs]
     else:
+        spread = spread_row(row, columns)
+        end = min(columns, len(spread.cells))
+        overlays = [_move_overlay(overlay, spread) for overlay in overlays]
+        rendered = _render_cells(spread.cells, end, palette, overlays)
         segments = []
-        for (style, alone), group in groupby(_render_cells(row, end, palette, overlays), key=itemgetter(0, 2)):
+        for (style, alone), group in groupby(rendered, key=itemgetter(0, 2)):
             texts = [text for _, text, _ in group]
             segments += [Segment(text, style) for text in (texts if alone else ["".join(texts)])]
     if end < columns:
         segments.append(Segment(" " * (columns - end), _cell_style(PLAIN, palette)))
     return Strip(segments, columns)
+
+
+def _move_overlay(overlay: StyledColumnRange, row: SpreadRow) -> StyledColumnRange:
+    if not row.origins or overlay.start >= overlay.end:
+        return overlay
+    start = row.locate(overlay.start)
+    # The space under a cursor may have been given to a mark.
+    end = max(start + 1, row.locate(overlay.end))
+    return StyledColumnRange(start, end, overlay.style)
 
 
 def _render_cells(

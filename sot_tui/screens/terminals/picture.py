@@ -18,6 +18,7 @@ from sot_tui.screens import actions
 from sot_tui.screens.internals.widgets import refresh_changed_lines
 from sot_tui.screens.terminals import cells
 from sot_tui.screens.terminals.search_matches import SearchResults
+from sot_tui.screens.terminals.spacing_marks import spread_row
 from sot_tui.screens.terminals.viewport import (
     BEYOND_ROW,
     CellPosition,
@@ -326,7 +327,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
             self._viewport = self._viewport.pan_to_column(self._find_column_to_show(screen), width)
         shows_cursor = self.has_focus and screen is not None and screen.cursor_visible
         is_ours_to_draw = shows_cursor and not self._is_cursor_drawn_by_outer_terminal
-        self._drawn_cursor = self._cursor_position() if is_ours_to_draw else None
+        self._drawn_cursor = self._find_cursor_cell() if is_ours_to_draw else None
 
     def _view_rows_from(self, row_index: int) -> Viewport:
         top = row_index - self._screen_start
@@ -378,13 +379,22 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         lines = enumerate(self._viewport.lines, self.region.y)
         return {window_row: line.row for window_row, line in lines if line.row in rows}
 
-    def _cursor_position(self) -> CellPosition | None:
-        """Return the cursor's position in the widget, even if it is hidden. None if it is out of view."""
+    def _find_cursor_cell(self) -> CellPosition | None:
+        """Return the cursor's cell in the widget, even if it is hidden. None if it is out of view."""
         screen = self._screen
         is_live_and_unscrolled = self._viewer is not None and self._scroll_top is None
         if screen is None or not is_live_and_unscrolled:
             return None
         return self._viewport.locate_cell(screen.cursor_y, screen.cursor_x)
+
+    def _cursor_position(self) -> CellPosition | None:
+        """Return where the cursor's cell is drawn, which is further right after a spacing mark without a column."""
+        cursor = self._find_cursor_cell()
+        shown = self._viewport.get_line(cursor.line) if cursor else None
+        if cursor is None or shown is None:
+            return cursor
+        row = spread_row(shown.cells, self.outer_size.width)
+        return cursor._replace(column=row.locate(cursor.column))
 
     def _list_highlights(self, line: int, shown: ShownLine | None) -> tuple[_Highlight, ...]:
         """Return the search matches, the selection and the cursor on a line."""

@@ -9,6 +9,7 @@ from itertools import accumulate
 from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.text import make_search_pattern
 from sot_tui.screens.terminals.cells import get_row_text_and_character_columns
 
 if TYPE_CHECKING:
@@ -73,7 +74,7 @@ def find_matches(rows: Sequence[SearchedRow], query: str) -> Iterator[TerminalSe
     wrap their text themselves.
     """
     words = re.split(r"(?<=\S) +(?=\S)", query)
-    pattern = re.compile(r"\s+".join(map(re.escape, words)), re.IGNORECASE)
+    pattern = re.compile(r"\s+".join(map(make_search_pattern, words)), re.IGNORECASE)
     texts = [_join_row_text(row) for row in rows]
     offsets = [0, *accumulate(map(len, texts))]
     for match in pattern.finditer("".join(texts)):

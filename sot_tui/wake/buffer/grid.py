@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyte.screens import Cursor
 
+from sot_tui.base.text import ZERO_WIDTH_JOINER, is_spelling_joiner
 from sot_tui.wake.buffer.movements import (
     CURSOR,
     CURSOR_KEYS,
@@ -43,10 +44,13 @@ _LINE_CHARS = 4
 
 _TAB_WIDTH = 8
 
-_JOINER = "\u200d"
-"""The zero-width joiner, which combines two emoji into one."""
 _NARROW = {1}
 """The set of character widths in a run of text that can be written in one step."""
+
+
+def _joins_emoji(cell_text: str, char: str) -> bool:
+    """Return whether `char` continues a cell's emoji. A letter that follows a joiner has a column of its own."""
+    return cell_text[-1] == ZERO_WIDTH_JOINER and not is_spelling_joiner(cell_text + char, len(cell_text) - 1)
 
 
 class ScreenGrid(CursorMovements):
@@ -66,6 +70,8 @@ class ScreenGrid(CursorMovements):
         self.cursor_shape = 0
         """The last DECSCUSR value, 0 to 6."""
         self.style = self.palette.plain
+        self.zero_width_marks: frozenset[str] = frozenset()
+        """The spacing marks for which the current program counts no column."""
         self.rows = self._create_blank_rows(self.lines, BLANK)
         self.main_rows: list[GridRow] | None = None
         """The main screen's rows while the alternate screen is active. They keep their size until they are back."""
@@ -129,9 +135,7 @@ class ScreenGrid(CursorMovements):
         if self._line_drawing[self._shifted]:  # `_shifted` selects the character set, G0 or G1
             data = data.translate(_LINE_DRAWING)
         modes = self.modes
-        is_narrow = data.isascii() or (
-            set(map(WIDTHS.__getitem__, data)) == _NARROW and not self._follows_zero_width_joiner()
-        )
+        is_narrow = data.isascii() or (self._is_narrow(data) and not self._follows_zero_width_joiner())
         if INSERT in modes or not is_narrow:
             self._draw_each_char(data)
             return
@@ -172,6 +176,12 @@ class ScreenGrid(CursorMovements):
             cursor.x = end_column if end_column < columns or WRAP in modes else columns - 1
             offset = chunk_end
 
+    def _is_narrow(self, text: str) -> bool:
+        """Return whether every character takes exactly one column."""
+        if set(map(WIDTHS.__getitem__, text)) != _NARROW:
+            return False
+        return not self.zero_width_marks or self.zero_width_marks.isdisjoint(text)
+
     def _follows_zero_width_joiner(self) -> bool:
         """Return whether the cell before the cursor ends in a zero-width joiner, so the next character joins it."""
         x = self.cursor.x
@@ -179,12 +189,12 @@ class ScreenGrid(CursorMovements):
             return False
         cells = self.rows[self.cursor.y].cells
         previous = cells[x - 1].data or cells[x - 2].data  # skips the right half of a wide character
-        return previous[-1] == _JOINER
+        return previous[-1] == ZERO_WIDTH_JOINER
 
     def _draw_each_char(self, data: str) -> None:
         """Write text one character at a time, as insert mode and mixed widths require."""
         for char in data:
-            width = WIDTHS[char]
+            width = 0 if char in self.zero_width_marks else WIDTHS[char]
             if width < 0:
                 continue
             is_zero_width = width == 0
@@ -194,7 +204,7 @@ class ScreenGrid(CursorMovements):
             self._put_char(char, width)
 
     def _append_to_previous_cell(self, char: str, *, is_zero_width: bool) -> bool:
-        """Append a zero-width character, or one that follows a joiner, to the cell before the cursor.
+        """Append a zero-width character, or the next part of a joined emoji, to the cell before the cursor.
 
         Returns whether the character was consumed. A zero-width character with no cell before it is dropped.
         """
@@ -205,7 +215,7 @@ class ScreenGrid(CursorMovements):
         if x < 0:
             return is_zero_width
         last = row.cells[x]
-        if not is_zero_width and last.data[-1] != _JOINER:
+        if not is_zero_width and not _joins_emoji(last.data, char):
             return False
         if len(last.data) >= _MAX_CELL_CODE_POINTS:
             return is_zero_width
@@ -290,7 +300,7 @@ class ScreenGrid(CursorMovements):
             return False  # a line feed here would not scroll the whole screen
         if style.erased is not BLANK or self._line_drawing[self._shifted]:
             return False  # a stored line has neither a background for its blanks nor a character set
-        is_narrow = text.isascii() or set(map(WIDTHS.__getitem__, text)) == _NARROW
+        is_narrow = text.isascii() or self._is_narrow(text)
         if not is_narrow:
             return False
         rows[-1].clear_wrap_flag()

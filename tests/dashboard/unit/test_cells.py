@@ -13,6 +13,7 @@ from rich.console import Console
 from rich.style import Style
 from textual.color import Color
 
+from sot_tui.base.text import is_spelling_joiner
 from sot_tui.screens.terminals import cells
 from sot_tui.screens.terminals.cells import StyledColumnRange, UnderlineStyleFilter, render_row, sanitize_cell
 from sot_tui.wake.cells import BLANK, Cell
@@ -127,9 +128,9 @@ def test_cells_are_drawn_with_any_style_that_they_have(parts: list[tuple[str, st
 def test_cell_with_any_text_fills_its_columns_and_has_no_side_effect(data: str, columns: int) -> None:
     text = sanitize_cell(data, columns)
     assert cell_len(text) == columns
-    for char in text:
-        assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Zl", "Zp"}
-    assert sum(unicodedata.combining(char) > 0 for char in text) <= 2
+    for index, char in enumerate(text):
+        assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Zl", "Zp"} or is_spelling_joiner(text, index)
+    assert sum("\u0300" <= char <= "\u036f" for char in text) <= 2
 
 
 @pytest.mark.guard

@@ -7,9 +7,11 @@ import unicodedata
 import pytest
 from hypothesis import given, strategies as st
 from rich.cells import cell_len
-from wcwidth import wcswidth, wcwidth
+from wcwidth import wcswidth
 
-from sot_tui.screens import show
+from sot_tui.base.text import is_spelling_joiner
+from sot_tui.screens import letters, show
+from sot_tui.wake.cells import WIDTHS
 
 HOSTILE = (
     "closed [/] bracket",
@@ -35,11 +37,11 @@ HOSTILE = (
 
 def per_sign(text: str) -> int:
     """Return the cells of a text as a terminal counts that knows no graphemes."""
-    return sum(max(0, wcwidth(char)) for char in text)
+    return sum(max(0, WIDTHS[char]) for char in text)
 
 
 def assert_inert(text: str) -> None:
-    for char in text:
+    for char in (char for index, char in enumerate(text) if not is_spelling_joiner(text, index)):
         assert unicodedata.category(char) not in {"Cc", "Cf", "Cs", "Cn", "Co", "Zl", "Zp"}, f"{char!r} in {text!r}"
 
 
@@ -47,7 +49,10 @@ def assert_inert(text: str) -> None:
 def test_plain_text_is_one_inert_line_with_an_unambiguous_width(text: str) -> None:
     shown = show.sanitize(text)
     assert_inert(shown)
-    assert cell_len(shown) == per_sign(shown) == max(0, wcswidth(shown))
+    assert cell_len(shown) == per_sign(shown)
+    # Terminals disagree about a spacing mark, so `screens/output/` places the text that follows one.
+    if not any(map(letters.is_spacing_mark, shown)):
+        assert cell_len(shown) == max(0, wcswidth(shown))
 
 
 def test_combining_marks_are_dropped_if_they_have_no_base_letter_or_are_too_many() -> None:
