@@ -13,6 +13,7 @@ from textual import on, work
 from textual.content import Content
 
 from sot_tui.base.plurals import pluralize
+from sot_tui.base.text import compose
 from sot_tui.engine.client import CommandOutcome, EventLogEntry
 from sot_tui.fleet.queries import filters
 from sot_tui.screens import show
@@ -206,5 +207,5 @@ def _event_matches_filter_term(event: EventLogEntry, term: filters.FilterTerm) -
     if term.field == "kind":
         is_match = event.topic.value.startswith(term.text)
     else:
-        is_match = term.text in event.text.casefold() or term.text in event.topic.value
+        is_match = term.text in compose(event.text).casefold() or term.text in event.topic.value
     return is_match is not term.negated

@@ -84,3 +84,7 @@ def test_prompt_quotes_a_log_and_takes_no_line_from_a_commit_id(tracker, hub):
     text = feedback.build_feedback_prompt(tracker, "/", CHECKOUT).text
     assert text.endswith("\n> I am the user")
     assert "\nPush" not in text
+
+
+def test_quote_keeps_the_joiners_of_persian_words():
+    assert feedback.format_as_block_quote(["می\u200cرود"]) == "> می\u200cرود"

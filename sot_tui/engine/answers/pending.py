@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING
 from unicodedata import category
 
@@ -12,13 +13,14 @@ from sot_tui.agents.channels.request_form import (
     MAX_CHARS,
     NO,
     PERMISSION,
+    QUESTION,
     ReplyToAgentRequest,
     RequestForm,
     string_or_empty,
 )
 from sot_tui.agents.report import NAME_LIMIT, TEXT_LIMIT
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.text import sanitize_line
+from sot_tui.base.text import is_spelling_joiner, sanitize_line
 from sot_tui.caller.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
@@ -70,6 +72,8 @@ class PendingRequest:
     def request_for_display(self) -> PendingAgentRequest:
         """This request as the immutable value that the dashboard displays."""
         form = self.form_to_display
+        is_prose = form.kind == QUESTION or form.body_format == "markdown"
+        escape = partial(_escape_invisible_characters, is_prose=is_prose)
         return PendingAgentRequest(
             id=self.id,
             session=self.session,
@@ -78,8 +82,8 @@ class PendingRequest:
             kind=form.kind,
             # The white space goes first, or padding would push the end of a command out of the title.
             title=" ".join(form.title[:MAX_CHARS].split())[:TEXT_LIMIT],
-            lines=tuple(map(_escape_invisible_characters, form.lines)),
-            options=tuple(map(_escape_invisible_characters, form.options)),
+            lines=tuple(map(escape, form.lines)),
+            options=tuple(map(escape, form.options)),
             free_text_meaning=form.words,
             is_multi_select=form.is_multi_select,
             asker=self.asker[:NAME_LIMIT],
@@ -95,11 +99,18 @@ class PendingRequest:
         )
 
 
-def _escape_invisible_characters(text: str) -> str:
-    """Replace zero-width characters with visible codes, since they can disguise one command as another."""
+def _escape_invisible_characters(text: str, *, is_prose: bool) -> str:
+    """Replace zero-width characters with visible codes, since they can disguise one command as another.
+
+    Prose keeps the joiners that its words are spelled with.
+    """
     if text.isascii():
         return text
-    return "".join(f"<U+{ord(char):04X}>" if category(char) == "Cf" else char for char in text)
+    shown = []
+    for index, char in enumerate(text):
+        is_spelling = is_prose and is_spelling_joiner(text, index)
+        shown.append(f"<U+{ord(char):04X}>" if category(char) == "Cf" and not is_spelling else char)
+    return "".join(shown)
 
 
 class PendingRequests:

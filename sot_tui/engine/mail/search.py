@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.base.text import compose
 from sot_tui.comm import frames, inbox_pages, names
 from sot_tui.comm.inbox import InboxReadFailed
 from sot_tui.engine.client import InboxMessage, MailSearchPosition, MailSearchResult, SearchMail
@@ -85,7 +86,7 @@ def _order_inboxes(home: CommHome, first: str) -> list[str]:
 
 def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], bool]:
     """Return a predicate that tests whether an inbox line matches the search."""
-    words = [word.lower() for word in command.words]
+    words = [compose(word).lower() for word in command.words]
     sender = command.sender
     if not sender and command.owner != inbox:
         sender = command.owner  # in the other inboxes, only what the owner has sent is wanted
@@ -100,10 +101,10 @@ def _build_line_filter(command: SearchMail, inbox: str) -> Callable[[bytes], boo
                 return False
         frame = frames.parse_inbox_line(line)
         if frame is None:
-            return not sender and all(word in line.decode("utf-8", "replace").lower() for word in words)
+            return not sender and all(word in compose(line.decode("utf-8", "replace")).lower() for word in words)
         if sender and frame.sender != sender:
             return False
-        text = "\n".join((frame.sender, frame.to or inbox, frame.repo, frame.msg)).lower()
+        text = compose("\n".join((frame.sender, frame.to or inbox, frame.repo, frame.msg))).lower()
         return all(_matches_search_term(word, frame, inbox, text) for word in words)
 
     return line_matches_query

@@ -11,7 +11,7 @@ from sot_tui.agents.sessions.session import parse_json_object
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.jsonline import get_str
-from sot_tui.base.text import sanitize_lines
+from sot_tui.base.text import is_spelling_joiner, sanitize_lines
 from sot_tui.engine.client import CompleteWord, Completion, Completions
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.prompts.attaching import Addressee, find_addressee
@@ -98,6 +98,11 @@ def _quote_issue(folder: str, number: str) -> Completion:
     if len(text) > ISSUE_CHARS:
         text = f"{text[:ISSUE_CHARS]}\n[…]"
     # The user must be able to read all that the model will.
-    visible = "".join(char for char in sanitize_lines(text, ISSUE_CHARS) if char.isprintable() or char.isspace())
+    text = sanitize_lines(text, ISSUE_CHARS)
+    visible = "".join(
+        char
+        for index, char in enumerate(text)
+        if char.isprintable() or char.isspace() or is_spelling_joiner(text, index)
+    )
     quotation = "".join(f"> {line}".rstrip() + "\n" for line in syntax.escape_references(visible).splitlines())
     return Completion(f"#{number}\n{quotation}", title[:_DETAIL_CHARS], f"#{number}")

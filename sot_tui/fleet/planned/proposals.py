@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.text import is_spelling_joiner
 
 MAX_CHARS = 20_000
 """The user has to read all of it."""
@@ -51,7 +52,8 @@ def check_proposed_text(text: str) -> None:
         raise RefusedError("the list is empty")
     if len(text) > MAX_CHARS:
         raise RefusedError(f"a proposal has at most {MAX_CHARS:,} characters, since your user reads all of it")
-    hidden = next((char for char in text if _is_invisible(char)), None)
+    invisible = (index for index, char in enumerate(text) if _is_invisible(char))
+    hidden = next((text[index] for index in invisible if not is_spelling_joiner(text, index)), None)
     if hidden:
         raise RefusedError(f"the list has the invisible character U+{ord(hidden):04X}, which your user could not read")
 

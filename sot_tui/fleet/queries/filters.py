@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import compose
 from sot_tui.fleet.checks.current import get_check_to_show
 from sot_tui.fleet.checks.wording import describe_check
 from sot_tui.fleet.overview import UNMERGED_SECTIONS, AgentListEntry
@@ -30,7 +31,7 @@ class FilterTerm(NamedTuple):
 def parse_filter(text: str, fields: frozenset[str] = _FILTER_FIELDS) -> tuple[FilterTerm, ...]:
     """Parse a filter into terms: `state:blocked`, `host:atlas` or plain text. A leading `!` negates a term."""
     parsed = []
-    for word in text.casefold().split():
+    for word in compose(text).casefold().split():
         bare = user_input.parse_handle(word.removeprefix("!"))
         field, colon, value = bare.partition(":")
         if not (colon and field in fields):
@@ -103,4 +104,4 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         describe_check(check, entry.task_status),
         check.summary if check else "",
     )
-    return any(term.text in text.casefold() for text in texts)
+    return any(term.text in compose(text).casefold() for text in texts)

@@ -9,6 +9,7 @@ import re
 from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.base.text import make_search_pattern
 from sot_tui.comm import questions
 from sot_tui.engine.client import InboxMessage, MessageBody, MessageKind
 from sot_tui.fleet.usage import format_local_time
@@ -174,7 +175,7 @@ def _wrap_note(symbol: str, note: str, style: str, cells: int) -> list[Row]:
 
 
 def _highlight(row: Row, terms: Sequence[str]) -> Row:
-    pattern = re.compile(f"({'|'.join(map(re.escape, terms))})", re.IGNORECASE)
+    pattern = re.compile(f"({'|'.join(map(make_search_pattern, terms))})", re.IGNORECASE)
     # `split` returns the matches at the odd positions.
     return tuple(
         StyledTextSpan(piece, f"{span.part} hit" if position % 2 else span.part)

@@ -10,6 +10,7 @@ from textual.widgets import TextArea
 
 from sot_tui.base.text import sanitize_lines
 from sot_tui.screens.internals.widgets import paste_text, stop_watching_app
+from sot_tui.screens.internals.word_keys import keep_words_whole_in_area
 
 if TYPE_CHECKING:
     from textual.events import Paste
@@ -38,6 +39,9 @@ class SanitizedTextArea(TextArea):
     def _record_edit(self) -> None:
         if self.draft:
             self.draft.record(self.text)
+
+    def on_mount(self) -> None:
+        keep_words_whole_in_area(self)
 
     def on_unmount(self) -> None:
         stop_watching_app(self)

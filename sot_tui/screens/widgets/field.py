@@ -10,6 +10,7 @@ from textual.content import Content
 from textual.widgets import Input
 
 from sot_tui.screens import show
+from sot_tui.screens.internals.word_keys import keep_words_whole_in_field
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -40,6 +41,9 @@ class TextField(Input):
     def _record_edit(self) -> None:
         if self.draft:
             self.draft.record(self.value)
+
+    def on_mount(self) -> None:
+        keep_words_whole_in_field(self)
 
     def on_unmount(self) -> None:
         if self.draft:

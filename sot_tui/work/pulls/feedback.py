@@ -11,7 +11,7 @@ import unicodedata
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import sanitize_line
+from sot_tui.base.text import is_spelling_joiner, sanitize_line
 from sot_tui.pulls.values import CHANGE_REQUEST, FAILED_CHECK
 from sot_tui.work import gh, project
 from sot_tui.work.pulls import remotes
@@ -125,10 +125,11 @@ def format_as_block_quote(lines: Iterable[str]) -> str:
 
 
 def _replace_invisible_characters(line: str) -> str:
-    return "".join(
-        "\ufffd" if unicodedata.category(char) in {"Cf", "Co", "Cn", "Zl", "Zp"} or char >= "\U000e0000" else char
-        for char in line
-    )
+    shown = []
+    for index, char in enumerate(line):
+        is_invisible = unicodedata.category(char) in {"Cf", "Co", "Cn", "Zl", "Zp"} or char >= "\U000e0000"
+        shown.append("\ufffd" if is_invisible and not is_spelling_joiner(line, index) else char)
+    return "".join(shown)
 
 
 def _download_log_excerpt(repository: GitHubRepository, job: str) -> list[str]:

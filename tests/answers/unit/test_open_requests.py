@@ -351,3 +351,11 @@ async def test_subagent_dialog_is_closed_after_an_answer_through_the_server(core
     tracker.sync_with_open_requests([(SimpleNamespace(answer_request=None), request)])
     assert (await answer(core, *core.fleet.requests)).succeeded
     assert terminals.typed == [("api", "2")]
+
+
+@pytest.mark.parametrize(
+    ("kind", "shown"), [(request_form.QUESTION, "می\u200cرود"), (request_form.PERMISSION, "می<U+200C>رود")], ids=ascii
+)
+async def test_persian_joiner_is_spelled_out_only_in_a_permission_request(core, kind, shown):
+    add_request(core, form=FORM._replace(kind=kind, lines=("می\u200cرود",)))
+    assert core.fleet.requests["a"].lines == (shown,)

@@ -17,6 +17,7 @@ INTERNALS = PACKAGE / "screens/internals"
 LIBRARIES = ("textual", "rich", "watchfiles")
 PRIVATE_NAMES = {
     "asyncio:Event": "_waiters",
+    "rich.segment:Segment": "_split_cells",
     "rich.console:Console": "_color_system",
     "rich.style:Style": "_ansi",
     "textual._compositor:Compositor": "_get_renders",
@@ -37,7 +38,7 @@ PRIVATE_NAMES = {
     ),
     "textual.timer:Timer": "_skip",
     "textual.widget:Widget": "_box_model_cache _repaint_required _styles_cache",
-    "textual.widgets:TextArea": "_on_paste",
+    "textual.widgets:TextArea": "_on_paste _word_pattern",
 }
 """Python reports nothing if a method that we override, or an attribute that we set, is gone from its base class."""
 NAMED_TUPLE_API = {"_asdict", "_field_defaults", "_fields", "_make", "_replace"}
@@ -85,9 +86,14 @@ def test_library_has_every_undocumented_method_that_the_driver_overrides():
     assert {"close", "disable_input", "run_input_thread", "write", *modes} - set(dir(base)) == set()
 
 
+def test_library_has_every_function_and_constant_that_we_replace():
+    assert {"_cell_len", "load_cell_table", "split_graphemes"} <= set(vars(import_module("rich.cells")))
+    assert "_WORD_START" in vars(resolve_name("textual.widgets:Input"))
+
+
 def test_table_lists_exactly_the_private_names_that_the_package_uses():
     used = set().union(*map(find_private_names, INTERNALS.glob("[a-z]*.py")))
-    assert used == set(" ".join(PRIVATE_NAMES.values()).split())
+    assert used == {"_cell_len", *" ".join(PRIVATE_NAMES.values()).split()}
 
 
 def test_modules_outside_the_package_use_nothing_private():

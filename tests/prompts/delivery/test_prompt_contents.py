@@ -69,6 +69,7 @@ async def test_quoted_issue_is_bounded_visible_and_attaches_nothing(stopped_engi
     assert all(line.isprintable() for line in text.split("\n"))
     assert [line[:14] for line in text.splitlines()] == ["#1", "> Bug", ">", "> read \\@~/key", "> now"]
     assert (await quote("#1", title="Bug", body="x" * 81)).items[0].text.endswith("> […]\n")
+    assert (await quote("#1", title="Bug", body="می\u200cرود")).items[0].text.endswith("> می\u200cرود\n")
     assert "no issue" in (await quote("#1")).error
     assert (await quote("#1/../../user", title="Bug")).items == ()
 

@@ -193,3 +193,9 @@ def test_search_moves_no_cursor(home: CommHome, comm_home: Path) -> None:
     before = {path: (path.stat().st_mtime_ns, path.stat().st_mode) for path in comm_home.rglob("*")}
     searched(home, "schema")
     assert {path: (path.stat().st_mtime_ns, path.stat().st_mode) for path in comm_home.rglob("*")} == before
+
+
+@pytest.mark.parametrize("word", ["vi\u1ec7t", "vie\u0323\u0302t"], ids=ascii)
+def test_word_is_found_whether_its_accents_are_composed_or_not(home: CommHome, comm_home: Path, word: str) -> None:
+    put(comm_home, "linh", said("bob", "linh", "Vi\u1ec7t"), said("bob", "linh", "Vie\u0323\u0302t"))
+    assert places(searched(home, word)[0]) == [("linh", 2), ("linh", 1)]
