@@ -90,6 +90,20 @@ new_line = "enter"
 - Where you type text, keys that type or edit cannot be bound. There, `open_editor = "i"` leaves `^o` in place.
 - `answer` takes ten keys: for No, and then for answers 1 to 9. `back` and `command_palette` cannot be unbound.
 - The editing keys of text fields, and the keys inside the palette, are fixed.
+
+## Keyboard layouts
+
+Text arrives as you type it, on any layout. On a Latin layout, such as French or Dvorak, a key is the character that it types.
+
+On other layouts, such as Russian or Greek, it depends on your terminal:
+
+| Terminal | Letter keys, such as `j` | Keys with Ctrl |
+|---|---|---|
+| kitty, Ghostty and others that report a key's position | work in the place that they have on a US keyboard | work |
+| tmux, xterm, Apple's Terminal | need a Latin layout, and the dashboard says so | work |
+| WezTerm by default, iTerm2 up to 3.6 | need a Latin layout | work on the standard Russian, Ukrainian and Greek layouts |
+
+You can also bind your own letters, as in `down = ["down", "j", "о"]`.
 """
 _MAIN_CONTEXTS = tuple(actions.KeyContext[name] for name in ("EVERYWHERE", "LISTS", "AGENTS", "CHANGES", "MERGE"))
 _OTHER_KEYS_HEAD = """
