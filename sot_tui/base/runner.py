@@ -27,6 +27,7 @@ def run_program(
     env: Mapping[str, str] | None = None,
     cwd: str | None = None,
     stdin: bytes = b"",
+    captures_output: bool = True,
 ) -> ProgramResult:
     """Run a program. Raises TimeoutError or another OSError. A timeout or interrupt kills its children too."""
     import signal  # noqa: PLC0415  (as below)
@@ -34,10 +35,10 @@ def run_program(
 
     if timeout <= 0:
         raise TimeoutError(errno.ETIMEDOUT, "no time was left")
-    pipe = subprocess.PIPE
+    output = subprocess.PIPE if captures_output else subprocess.DEVNULL
     try:
         process = subprocess.Popen(
-            command, cwd=cwd, env=env, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True
+            command, cwd=cwd, env=env, stdin=subprocess.PIPE, stdout=output, stderr=output, start_new_session=True
         )
     except ValueError as error:  # a NUL in an argument or a variable
         raise OSError(errno.EINVAL, str(error)) from error
@@ -49,7 +50,7 @@ def run_program(
             if isinstance(error, subprocess.TimeoutExpired):
                 raise TimeoutError(errno.ETIMEDOUT, f"no answer within {timeout:g} s") from None
             raise
-    return ProgramResult(process.returncode, stdout, stderr)
+    return ProgramResult(process.returncode, stdout or b"", stderr or b"")
 
 
 def signal_process_group(group: int, signal_number: int) -> None:

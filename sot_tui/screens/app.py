@@ -14,9 +14,8 @@ from textual.notifications import Notify
 from textual.worker import Worker, WorkerState
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.plurals import pluralize
 from sot_tui.keys.keymap import Keymap
-from sot_tui.screens import actions, alerts, clipboard, opener, show, terminal_tab, themes
+from sot_tui.screens import actions, alerts, opener, terminal_tab, themes
 from sot_tui.screens.actions import KeyContext, key_label_for, make_key_bindings_for_context
 from sot_tui.screens.base_screen import OPENING, BaseScreen, format_worker_error
 from sot_tui.screens.internals.app import PatchedApp, get_terminal_driver, write_to_terminal
@@ -350,17 +349,16 @@ class SotApp(PatchedApp):
             state.dashboard.clicked_at = event.time
 
     def copy_to_clipboard(self, text: str) -> None:
-        """Copy through the terminal, and on a Mac also through `pbcopy`."""
-        super().copy_to_clipboard(text)
-        clipboard.copy_to_mac_clipboard(self, text)
+        """Copy text and say how far it got. Textual's text fields call this too."""
+        self.dashboard.copier.copy(self, text, self.machine_state.show_command_result)
 
     def on_auto_connecting_terminal_view_copied(self, event: AutoConnectingTerminalView.Copied) -> None:
         """Put text that a program in an agent's terminal has copied on the user's clipboard.
 
         A message tells the user, because the clipboard must never change unnoticed.
         """
+        self.dashboard.copier.copied_by_program = event.text
         self.copy_to_clipboard(event.text)
-        self.machine_state.show_success(show.format_clipboard_notice(pluralize(len(event.text), "character")))
 
     def on_fleet_changed(self) -> None:
         """Update every open screen after the agents have changed, including screens that are visible below a dialog."""

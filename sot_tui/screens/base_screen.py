@@ -17,7 +17,6 @@ from textual.screen import ModalScreen, Screen
 from textual.widget import AwaitMount, Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
-from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.values import RegistryLockPhase
 from sot_tui.screens import actions, show
 from sot_tui.screens.internals.widgets import PatchedScreen, clear_style_cache
@@ -105,9 +104,9 @@ class BaseScreen(PatchedScreen[T]):
         self.set_widget_text(name, show.make_sanitized_content(text, style))
 
     def copy_with_notice(self, text: str, what: str = "") -> None:
-        """Put text on the clipboard and say so. `what` names it; by default, its length does."""
-        self.app.copy_to_clipboard(text)
-        self.machine_state.show_success(show.format_clipboard_notice(what or pluralize(len(text), "character")))
+        """Copy text and say how far it got. `what` names it; by default, its length does."""
+        # The clipboard is this machine's, so the message names no other.
+        self.dashboard.copier.copy(self.app, text, self.dashboard.local.show_command_result, what)
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:

@@ -1,4 +1,4 @@
-"""Reads images from the system's clipboard, and copies text on a Mac, whose Terminal.app ignores OSC 52."""
+"""Reads and writes the system's clipboard through its programs, if the user sits at this machine."""
 
 from __future__ import annotations
 
@@ -6,23 +6,76 @@ import os
 import shutil
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.prompts.attachments import detect_image_suffix
 from sot_tui.base import runner
+from sot_tui.base.errors import RefusedError
 
 if TYPE_CHECKING:
-    from textual.app import App
+    from collections.abc import Mapping
 
-PBCOPY_SECS = 5.0
-_REMOTE_VARIABLES = ("SSH_CONNECTION", "SSH_TTY", "TEXTUAL_DRIVER")
-"""Set over ssh and by `sot-tui web`, where the user's clipboard is on another machine."""
 READ_SECS = 5.0
+WRITE_SECS = 5.0
 _MAC_READER = ("osascript", "-e", "the clipboard as «class PNGf»")
 _READERS = {
     "WAYLAND_DISPLAY": ("wl-paste", "--type", "image/png"),
     "DISPLAY": ("xclip", "-selection", "clipboard", "-target", "image/png", "-out"),
 }
+
+
+class ClipboardWriter(NamedTuple):
+    """A program that puts its input on the clipboard."""
+
+    command: tuple[str, ...]
+    encoding: str = "utf-8"
+
+    @property
+    def name(self) -> str:
+        return self.command[0]
+
+    def write(self, text: str, environ: Mapping[str, str]) -> None:
+        """Run the program. Blocks, and raises RefusedError."""
+        if self is _MAC_WRITER:
+            environ = {**environ, "LC_ALL": "en_US.UTF-8"}  # pbcopy decodes its input according to the locale
+        data = text.encode(self.encoding)
+        try:
+            # On X11 and Wayland, a child stays behind to serve the text. It would keep an output pipe open.
+            result = runner.run_program(self.command, WRITE_SECS, env=environ, stdin=data, captures_output=False)
+        except OSError as error:
+            raise RefusedError(f"{self.name} failed: {error.strerror}") from error
+        if result.code:
+            raise RefusedError(f"{self.name} exited with {result.code}")
+
+
+_MAC_WRITER = ClipboardWriter(("pbcopy",))
+_WRITERS = (
+    # Without a type, wl-copy guesses one from the text, and some programs then refuse to paste it.
+    ("WAYLAND_DISPLAY", ClipboardWriter(("wl-copy", "--type", "text/plain;charset=utf-8"))),
+    ("DISPLAY", ClipboardWriter(("xclip", "-selection", "clipboard", "-in"))),
+    ("DISPLAY", ClipboardWriter(("xsel", "--clipboard", "--input"))),
+    ("WSL_DISTRO_NAME", ClipboardWriter(("clip.exe",), encoding="utf-16-le")),  # it would misread UTF-8
+)
+"""In order of preference, each with the variable that shows that it applies."""
+
+
+def is_in_browser(environ: Mapping[str, str]) -> bool:
+    """Return whether `sot-tui web` serves this dashboard."""
+    return bool(environ.get("TEXTUAL_DRIVER"))
+
+
+def _is_user_elsewhere(environ: Mapping[str, str]) -> bool:
+    return is_in_browser(environ) or bool(environ.get("SSH_CONNECTION") or environ.get("SSH_TTY"))
+
+
+def list_writers(environ: Mapping[str, str]) -> list[ClipboardWriter]:
+    """Return the programs that could reach the user's clipboard, whether or not they are installed."""
+    # A forwarded display is the user's too, but xclip would hold the ssh session open after they log out.
+    if _is_user_elsewhere(environ):
+        return []
+    if sys.platform == "darwin":
+        return [_MAC_WRITER]
+    return [writer for variable, writer in _WRITERS if environ.get(variable)]
 
 
 def read_image() -> bytes:
@@ -48,29 +101,8 @@ def explain_missing_image() -> str:
 
 
 def _list_readers() -> list[tuple[str, ...]]:
-    if os.environ.get("TEXTUAL_DRIVER"):
+    if is_in_browser(os.environ):
         return []
-    if _is_at_this_mac():
+    if sys.platform == "darwin" and not _is_user_elsewhere(os.environ):
         return [_MAC_READER]
     return [reader for variable, reader in _READERS.items() if os.environ.get(variable)]  # ssh can forward a display
-
-
-def _is_at_this_mac() -> bool:
-    return not any(map(os.environ.get, _REMOTE_VARIABLES)) and sys.platform == "darwin"
-
-
-def copy_to_mac_clipboard(app: App[None], text: str) -> None:
-    """Run `pbcopy` in a thread if the user sits at this Mac, and show a warning if it fails."""
-    if _is_at_this_mac():
-        app.run_worker(lambda: _run_pbcopy(app, text), group="pbcopy", thread=True)
-
-
-def _run_pbcopy(app: App[None], text: str) -> None:
-    environ = {**os.environ, "LC_ALL": "en_US.UTF-8"}  # pbcopy decodes its input according to the locale
-    try:
-        code = runner.run_program(("pbcopy",), PBCOPY_SECS, env=environ, stdin=text.encode("utf-8", "replace")).code
-        reason = f"it exited with {code}" if code else None
-    except OSError as error:
-        reason = error.strerror
-    if reason:
-        app.notify(f"pbcopy failed, so the text may not have been copied: {reason}", severity="warning", markup=False)

@@ -164,11 +164,6 @@ def render_titled_divider(name: str, cells: int) -> Content:
     return Content.assemble(("── ", "$foreground 30%"), (name, "b"), (f" {rule}", "$foreground 30%"))
 
 
-def format_clipboard_notice(what: str) -> str:
-    """Return the message shown after copying to the clipboard. Terminals never confirm a copy; tmux may ignore it."""
-    return f"Copied {what} (if your terminal allows it)"
-
-
 def _wrap_and_truncate(text: str, max_width: int, lines: int) -> list[str]:
     """Wrap text into at most `lines` lines of `max_width` cells, at spaces if possible. The last is truncated."""
     rows: list[str] = []

@@ -23,6 +23,7 @@ from sot_tui.fleet.values import MAIL, EngineRole, Fleet, State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.ticks import TickedOptions
 from sot_tui.screens.checks.pauses import InputPauses
+from sot_tui.screens.copying import TextCopier
 from sot_tui.screens.list.overview_cache import OverviewCache
 from sot_tui.screens.mail.drafts import Draft, DraftStore
 from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard
@@ -70,6 +71,7 @@ class DashboardState:
     drafts: DraftStore = field(init=False)
     machines: dict[str, MachineState] = field(init=False)
     """The state of each machine by its name. The dashboard's own is first, and its name is empty."""
+    copier: TextCopier = field(default_factory=TextCopier)
     ticks: TickedOptions = field(default_factory=TickedOptions)
     keys: KeysReservedForDashboard = field(default_factory=KeysReservedForDashboard)
     key_warnings: tuple[str, ...] = ()

@@ -4,6 +4,7 @@ import atexit
 import functools
 import os
 import shutil
+import sys
 import tempfile
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -34,6 +35,9 @@ def build_neutral_environ(environ):
         if name.startswith(_TEST_OPTION_PREFIX) or not any(fnmatchcase(name, pattern) for pattern in patterns)
     }
     neutral.update(GIT_CONFIG_NOSYSTEM="1", LANG="C.UTF-8", SHELL="/bin/bash", TERM="xterm-256color")
+    if sys.platform == "darwin":
+        # A Mac's clipboard needs no variable, so only a user who seems to sit elsewhere keeps the tests off it.
+        neutral["SSH_TTY"] = os.devnull
     if any(name.lower().endswith("_proxy") for name in environ):
         # A proxy cannot reach the servers that the tests start.
         exceptions = environ.get("no_proxy") or environ.get("NO_PROXY")

@@ -13,7 +13,6 @@ from sot_tui.engine.client import (
     ReadAndDeleteEditorFile,
     ReadMessage,
 )
-from sot_tui.screens import show
 from sot_tui.screens.mail import editor
 
 if TYPE_CHECKING:
@@ -40,14 +39,17 @@ async def copy_message(app: App[None], machine: MachineState, message: InboxMess
     text = sanitize_lines(body.text, line_limit)
     # The cut may split a character, whose remaining bytes are then dropped.
     copied = text.encode("utf-8", "replace")[:MAX_COPY_BYTES].decode("utf-8", "ignore")
-    app.copy_to_clipboard(copied)
     is_truncated = len(copied) < len(text) or len(body.text) < body.chars
     if is_truncated:
         description = f"the first {len(copied):,} of {body.chars:,} characters"
     else:
         description = f"{len(copied):,} characters"
-    notice = show.format_clipboard_notice(description)
-    machine.show_command_result(CommandOutcome(succeeded=not is_truncated, message=notice))
+
+    def report(outcome: CommandOutcome) -> None:
+        is_whole = outcome.succeeded and not is_truncated
+        machine.dashboard.local.show_command_result(CommandOutcome(is_whole, outcome.message))
+
+    machine.dashboard.copier.copy(app, copied, report, description)
 
 
 async def open_in_editor(app: App[None], machine: MachineState, message: InboxMessage) -> None:

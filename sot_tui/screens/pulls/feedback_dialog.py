@@ -137,5 +137,8 @@ class PullRequestFeedbackDialog(YesNoDialog[bool]):
 
     def action_copy(self) -> None:
         if self._feedback:
-            self.app.copy_to_clipboard(self._feedback.text)
-            self._show_status(show.format_clipboard_notice("the prompt"), is_error=False)
+            self.dashboard.copier.copy(self.app, self._feedback.text, self._report_copy, "the prompt")
+
+    def _report_copy(self, outcome: CommandOutcome) -> None:
+        if not self._is_busy:  # otherwise the user has already gone on to send it
+            self._show_status(outcome.message, is_error=not outcome.succeeded)

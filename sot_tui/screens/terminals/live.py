@@ -56,7 +56,11 @@ class AutoConnectingTerminalView(SearchableTerminalDisplay):
 
     def _forward_clipboard_request(self, viewer: TerminalViewer, text: str) -> None:
         """Pass on the program's request to copy text, but only while the user is typing in its terminal."""
-        if viewer is self._viewer and self.is_typing and self.app.app_focus and self.app.focused is self:
+        if viewer is not self._viewer or not self.is_typing or not self.app.app_focus:
+            return
+        # A tile of the grid gets the keys without ever having the focus.
+        has_keyboard = self.app.focused is self if self.can_focus else self.screen.is_active
+        if has_keyboard:
             self.post_message(self.Copied(text))
 
     def switch_to_agent_terminal(self, row: RowSnapshot | None, client: EngineClient | None = None) -> None:

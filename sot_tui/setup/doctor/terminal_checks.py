@@ -5,15 +5,15 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-from sot_tui.base import runner
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import is_utf8_locale
+from sot_tui.caller.tmux_clipboard import EnclosingTmux, query_tmux
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok, warn
 
 if TYPE_CHECKING:
     from sot_tui.setup.doctor.finding import DoctorCheckInputs
 
-_TMUX_CLIPBOARD_QUERY = ("tmux", "show-options", "-sv", "set-clipboard")
 MINIMUM_SIZE = (50, 16)
 FULL_LAYOUT_SIZE = (80, 24)
 """In (columns, lines): the dashboard's minimum size, and the size that its full layout needs."""
@@ -30,8 +30,8 @@ class TerminalCapabilities(NamedTuple):
     utf8: bool = False
     size: tuple[int, int] | None = None
     """(columns, lines); None if the size could not be read."""
-    clipboard: str = ""
-    """The `set-clipboard` option of the enclosing tmux; empty outside tmux or if it cannot be read."""
+    tmux: EnclosingTmux | None = None
+    """None outside tmux, or if it does not answer."""
 
 
 def check_terminal(subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -73,10 +73,13 @@ def _assess_unicode_support(terminal: TerminalCapabilities, *, ascii_signs: bool
 
 
 def _assess_clipboard_support(terminal: TerminalCapabilities) -> tuple[DoctorFinding, ...]:
-    if terminal.clipboard in {"external", "off"}:
-        fact = f"tmux has set-clipboard {terminal.clipboard}, so it drops what is copied in the dashboard"
-        return (warn("clipboard", fact, "tmux set -s set-clipboard on"),)
-    return (ok("clipboard", "tmux passes on what is copied"),) if terminal.clipboard == "on" else ()
+    tmux = terminal.tmux
+    if tmux is None:
+        return ()
+    if tmux.reaches_terminal:
+        return (ok("clipboard", "tmux passes on what is copied"),)
+    fact = f"tmux {tmux.version} has set-clipboard {tmux.set_clipboard}, so it passes no copy on to your terminal"
+    return (warn("clipboard", fact, "tmux set -s set-clipboard on"),)
 
 
 def _assess_terminal_size(terminal: TerminalCapabilities) -> DoctorFinding:
@@ -95,9 +98,10 @@ def _detect_terminal_capabilities() -> TerminalCapabilities:
     tty_fds = [descriptor for descriptor in (1, 2, 0) if os.isatty(descriptor)]
     term = os.environ.get("TERM", "")
     size: tuple[int, int] | None = None
-    clipboard = ""
+    tmux = None
     if tty_fds and os.environ.get("TMUX"):
-        clipboard = runner.run_and_capture_stdout(_TMUX_CLIPBOARD_QUERY, 2.0)
+        with suppress(RefusedError):
+            tmux = query_tmux(os.environ)
     if tty_fds:
         with suppress(OSError):
             size = (*os.get_terminal_size(tty_fds[0]),)
@@ -108,5 +112,5 @@ def _detect_terminal_capabilities() -> TerminalCapabilities:
         no_colour=bool(os.environ.get("NO_COLOR")),
         utf8=is_utf8_locale(os.environ),
         size=size,
-        clipboard=clipboard,
+        tmux=tmux,
     )

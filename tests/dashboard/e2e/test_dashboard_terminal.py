@@ -71,7 +71,7 @@ def test_broadcast_notice_shows_in_every_window_and_the_sender_is_told_their_nam
     other.until(lambda: other.has_text("alpha-box: the build␛[2J is green"), "the notice, in the window beside it")
 
 
-@pytest.mark.parametrize(("option", "words"), [("external", "so it drops what is copied"), ("on", "No problems found")])
+@pytest.mark.parametrize(("option", "words"), [("off", "it passes no copy on"), ("external", "No problems found")])
 def test_doctor_says_whether_tmux_lets_a_copy_through(comm_home: Path, option: str, words: str) -> None:
     gate = comm_home.parent / "gate"
     os.mkfifo(gate)

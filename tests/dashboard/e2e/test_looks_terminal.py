@@ -149,14 +149,16 @@ def test_title_follows_the_counts_and_is_restored_at_exit(
     assert terminal.tmux_variable("pane_title")
 
 
-def test_copy_is_sent_to_the_terminal_by_osc_52(terminal_with: Callable[..., Terminal]) -> None:
+@pytest.mark.parametrize("option", ["on", "external", "off"])
+def test_copy_arrives_in_one_tmux_buffer(terminal_with: Callable[..., Terminal], option: str) -> None:
     """With the mouse switched off, which then stays the terminal's: the keys do everything."""
     terminal = terminal_with(settings="mouse = false\n")
     assert terminal.tmux_variable("mouse_any_flag") == "0"
-    terminal.tmux("set-option", "-g", "set-clipboard", "on")
+    terminal.tmux("set-option", "-g", "set-clipboard", option)
     terminal.press("/")
     terminal.press("-l", "busy")
     terminal.press("Enter", "y")
-    terminal.until(lambda: terminal.has_text("Copied busy"), "the answer")
+    terminal.until(lambda: terminal.has_text("Copied busy to tmux's buffer"), "the answer")
     terminal.until(lambda: terminal.tmux("list-buffers").strip(), "the terminal took it")
-    assert terminal.tmux("show-buffer") == "busy"
+    assert terminal.tmux("list-buffers", "-F", "#{buffer_sample}") == "busy\n"
+    assert terminal.has_text("buffer only") == (option == "off")

@@ -36,7 +36,7 @@ class UnstartedApp(SotApp):
 
     screen_stack = [None]  # noqa: RUF012
     screen = None
-    _update_window_title = copy_to_clipboard = staticmethod(ignore)
+    _update_window_title = staticmethod(ignore)
 
     def __init__(self, scene):
         super().__init__(scene, bell=True)

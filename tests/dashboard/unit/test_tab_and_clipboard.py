@@ -50,7 +50,6 @@ def test_tab_is_restored_and_left_alone_while_another_program_has_the_terminal()
 )
 def test_clipboard_of_this_machine_is_not_used_if_the_user_sits_elsewhere(monkeypatch, variables, programs):
     run = []
-    warnings = []
 
     def run_program(command, *_, **__):
         run.append(command[0])
@@ -60,9 +59,7 @@ def test_clipboard_of_this_machine_is_not_used_if_the_user_sits_elsewhere(monkey
     monkeypatch.setattr(clipboard, "sys", SimpleNamespace(platform="darwin"))
     monkeypatch.setattr(clipboard.runner, "run_program", run_program)
     assert clipboard.read_image() == b""
-    app = SimpleNamespace(run_worker=lambda job, **_: job(), notify=lambda text, **_: warnings.append(text))
-    clipboard.copy_to_mac_clipboard(app, "text")
-    assert (run, bool(warnings)) == (programs, bool(programs))
+    assert run + [writer.name for writer in clipboard.list_writers(variables)] == programs
 
 
 async def test_tab_status_is_cut_if_an_agent_name_is_long():

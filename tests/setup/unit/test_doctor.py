@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.base.process_proof import ProcessRecord
+from sot_tui.caller.tmux_clipboard import EnclosingTmux
 from sot_tui.comm.home import CommHome, ensure_comm_home, find_non_private_paths
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.lock_inspection import RegistryLockSnapshot
@@ -831,9 +832,10 @@ GOOD = TerminalCapabilities(is_tty=True, term="xterm-256color", true_colour=True
         pytest.param(GOOD._replace(size=(120, 15)), False, {"size": WARN}, id="too-low"),
         pytest.param(GOOD._replace(size=(50, 20)), False, {}, id="narrow"),
         pytest.param(GOOD._replace(size=None), False, {"size": WARN}, id="unknown-size"),
-        pytest.param(GOOD._replace(clipboard="on"), False, {}, id="tmux-copies"),
-        pytest.param(GOOD._replace(clipboard="external"), False, {"clipboard": WARN}, id="tmux-drops-copies"),
-        pytest.param(GOOD._replace(clipboard="off"), False, {"clipboard": WARN}, id="tmux-copies-nothing"),
+        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.1c", "on", {})), False, {}, id="tmux-copies"),
+        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.10", "external", {})), False, {}, id="default-tmux"),
+        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.1c", "external", {})), False, {"clipboard": WARN}, id="old"),
+        pytest.param(GOOD._replace(tmux=EnclosingTmux("3.4", "off", {})), False, {"clipboard": WARN}, id="tmux-off"),
     ],
 )
 def test_each_level_of_terminal_support_has_its_finding(
@@ -842,7 +844,7 @@ def test_each_level_of_terminal_support_has_its_finding(
     found = terminal_checks.assess_terminal(seen, ascii_signs=ascii_signs)
     assert {one.what: one.level for one in found if one.level is not OK} == bad
     assert all(bool(one.step) is (one.level is not OK) for one in found)
-    assert any(one.what == "clipboard" for one in found) is bool(seen.clipboard), "told where there is tmux alone"
+    assert any(one.what == "clipboard" for one in found) is bool(seen.tmux), "told where there is tmux alone"
 
 
 @pytest.mark.parametrize(

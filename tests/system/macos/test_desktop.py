@@ -56,7 +56,7 @@ async def test_copy_on_a_mac_uses_pbcopy_except_over_ssh(install, tmp_path, monk
             window.app.copy_to_clipboard("over ssh")
             patch.delenv("SSH_CONNECTION")
             window.app.copy_to_clipboard("café")
-        await eventually(lambda: all(job.is_finished for job in window.app.workers if job.group == "pbcopy"), "pbcopy")
+            await window.until(lambda: window.widget_text("#message") == "Copied 4 characters")
     assert (tmp_path / "pbcopy.got").read_text(encoding="utf-8") == "en_US.UTF-8\ncafé"
 
 

@@ -6,7 +6,7 @@ from textual.screen import ModalScreen
 
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.pilot import render_screen_lines
-from tests.support.screens.scenes import press
+from tests.support.screens.scenes import open_scene, press
 from tests.terminals.screens.test_row import entered
 
 
@@ -53,3 +53,15 @@ async def test_terminal_is_told_whether_the_user_is_in_it(then):
             one.app.post_message(events.AppBlur())
         await press(one)
         assert viewer.has_focus == (then == "types")
+
+
+async def test_copy_by_a_program_in_a_tile_arrives_only_while_the_user_types_there():
+    async with open_scene({"api": "o"}) as one:
+        await press(one, "w", "enter")
+        await one.until(lambda: one.engine.viewers["api"].has_focus)
+        one.engine.viewers["api"].copy("typing")
+        await one.until(lambda: one.app.clipboard == "typing")
+        await press(one, "f12")
+        one.engine.viewers["api"].copy("watching")
+        await press(one)
+        assert one.app.clipboard == "typing"
