@@ -27,9 +27,11 @@ from sot_tui.screens.terminals.viewport import (
     Viewport,
     get_screen_row,
     is_row_blank,
+    list_history_rows,
     view_screen,
 )
 from sot_tui.screens.terminals.window_colours import get_window_palette
+from sot_tui.screens.terminals.wrapped_lines import LinkPart, find_wrapped_links
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
@@ -63,13 +65,13 @@ _PLAIN_HIGHLIGHT_STYLES = {
 """Highlight styles for themes that use the terminal's own colours."""
 _UNDERLINE_CURSOR_SHAPES = frozenset({3, 4})
 """The blinking and the steady underline, as the DECSCUSR sequence numbers them."""
-_BEYOND_HISTORY = 1 << 52
+BEYOND_HISTORY = 1 << 52
 """More rows than any scrollback has."""
 _Highlight = tuple[int, int, str]
 """A start column, an end column and what is drawn there: "selected", "cursor", "hit" (a search match) or "here" (the
 current match). It is a plain tuple because each repaint makes and compares them for every line."""
-_LineState = tuple[CellRow | None, tuple[_Highlight, ...], int]
-"""All that decides how a line looks: its cells, its highlights and the widget's width."""
+_LineState = tuple[CellRow | None, tuple[_Highlight, ...], tuple[LinkPart, ...], int]
+"""All that decides how a line looks: its cells, its highlights, its wrapped links and the widget's width."""
 
 
 class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
@@ -154,6 +156,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         self._arranged_screen: ScreenSnapshot | None = None
         self._arranged_limits: tuple[int, int | None, bool] | None = None
         self._viewport = Viewport()
+        self._wrapped_links: dict[int, tuple[LinkPart, ...]] = {}
         self._arranged_size = (0, 0)
         self._drawn_cursor: CellPosition | None = None
 
@@ -321,9 +324,12 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
                 self._end_view = Viewport()
             else:
                 self._end_view = view_screen(screen, height, end_row, follows_cursor=self.is_typing)
+        previous_viewport = self._viewport
         self._viewport = self._end_view if self._scroll_top is None else self._view_rows_from(self._scroll_top)
         if screen is not None and 0 < width < screen.columns:
             self._viewport = self._viewport.pan_to_column(self._find_column_to_show(screen), width)
+        if self._viewport is not previous_viewport:
+            self._wrapped_links = find_wrapped_links(self._get_row, [line.row for line in self._viewport.lines])
         shows_cursor = self.has_focus and screen is not None and screen.cursor_visible
         is_ours_to_draw = shows_cursor and not self._is_cursor_drawn_by_outer_terminal
         self._drawn_cursor = self._cursor_position() if is_ours_to_draw else None
@@ -355,6 +361,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     def _get_row(self, screen_row: int) -> TerminalRow:
         if screen_row < 0 or self._screen is None:
+            if self._scroll_top is None:  # the cache and `_screen_start` are up to date only while scrolled up
+                return TerminalRow(())
             return self._history_cache.get(self._screen_start + screen_row, TerminalRow(()))
         return get_screen_row(self._screen, screen_row)
 
@@ -411,7 +419,8 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         shown = self._viewport.get_line(line)
         has_highlights = self._search_results.matches or self._selected_range or self._drawn_cursor
         highlights = self._list_highlights(line, shown) if has_highlights else ()
-        return (shown.cells if shown else None, highlights, self._arranged_size[0])
+        links = self._wrapped_links.get(shown.row, ()) if shown else ()
+        return (shown.cells if shown else None, highlights, links, self._arranged_size[0])
 
     def repaint(self) -> None:
         """Repaint only the lines that have changed."""
@@ -431,12 +440,14 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         if self.outer_size != self._arranged_size:  # a new size is painted before `on_resize` is called
             self._arrange_lines()
         state = self._get_line_state(y)
-        row, highlights, width = state
+        row, highlights, links, width = state
         if y < len(self._painted):
             self._painted[y] = state
         overlays = [
             cells.StyledColumnRange(start, end, self._get_highlight_style(kind)) for start, end, kind in highlights
         ]
+        left = self._viewport.left
+        overlays += [cells.StyledColumnRange(start - left, end - left, Style(link=link)) for start, end, link in links]
         palette = get_window_palette(self.app)
         return cells.render_row(row or (), width, palette, overlays)
 
@@ -480,7 +491,7 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
 
     def action_first(self) -> None:
         """Scroll to the start of the scrollback."""
-        self.move_by_lines(-_BEYOND_HISTORY)
+        self.move_by_lines(-BEYOND_HISTORY)
 
     def action_last(self) -> None:
         """Scroll to the bottom left."""
@@ -543,21 +554,20 @@ class TerminalDisplay(ScrollKeysMixin, Widget, can_focus=True):
         visible = range(0) if top is None else range(top, top + self.size.height)
         # If no row is missing, a request beyond the end fetches only the scrollback's size.
         missing = (row_index for row_index in visible if row_index not in self._history_cache)
-        first_missing = next(missing, _BEYOND_HISTORY)
+        first_missing = next(missing, BEYOND_HISTORY)
         history = await viewer.read_scrollback(first_missing, self.size.height)
         self._history_start = history.first
         self._screen_start = history.total
         if len(self._history_cache) > HISTORY_CACHE_ROWS:
             self._history_cache.clear()
-        rows = map(TerminalRow, history.rows, history.wrapped or [0] * len(history.rows))
-        self._history_cache |= dict(enumerate(rows, history.start))
+        self._history_cache |= dict(enumerate(list_history_rows(history), history.start))
         if self._scroll_top is not None:
             self._scroll_top = max(self._scroll_top, self._history_start)
 
     async def _follow_reflow(self, viewer: TerminalViewer) -> None:
         """Stay at the same share of the scrollback, which now has another number of rows."""
         self._is_scroll_outdated = False
-        history = await viewer.read_scrollback(_BEYOND_HISTORY, 0)
+        history = await viewer.read_scrollback(BEYOND_HISTORY, 0)
         if self._scroll_top is not None:
             share = (self._scroll_top - self._history_start) / max(1, self._screen_start - self._history_start)
             self._scroll_top = history.first + int(min(1, share) * (history.total - history.first))

@@ -9,7 +9,7 @@ import asyncio
 from collections import deque
 from contextlib import suppress
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from textual.geometry import Offset, Region
 from textual.message import Message
@@ -19,9 +19,10 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EngineClient, KeyPress, MouseInput
 from sot_tui.screens.internals.app import get_terminal_driver, write_to_terminal
 from sot_tui.screens.internals.widgets import is_paint_pending, paint_now
-from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import HISTORY_BATCH_ROWS
-from sot_tui.screens.terminals.viewport import BEYOND_ROW, CellPosition
+from sot_tui.screens.terminals.selecting import SelectableTerminalView
+from sot_tui.screens.terminals.viewport import CellPosition
+from sot_tui.screens.terminals.wrapped_lines import TerminalPosition
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -35,6 +36,7 @@ _MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
 _BUTTONS = {1: "left", 2: "middle", 3: "right"}
 _SHOW = "\x1b[?25h"
 _HIDE = "\x1b[?25l\x1b[0 q"
+_WORD_CLICKS = 2
 WHEEL_LINES = 3
 _TYPING_SECS = 2.5
 """For this long after a key, somebody counts as typing in a terminal."""
@@ -48,7 +50,15 @@ class _ResizeRequest(NamedTuple):
     owner: str
 
 
-_Pending = deque[KeyPress | MouseInput | str | _ResizeRequest]
+class SlowInput(Protocol):
+    """Input that takes time to send, such as an image that is uploaded first. Later input waits behind it."""
+
+    async def send(self, viewer: TerminalViewer) -> str:
+        """Return why the terminal refused it, or "". Raise SotError to drop the input that waits."""
+
+
+_TerminalId = tuple[EngineClient, str]
+_Pending = deque[KeyPress | MouseInput | str | _ResizeRequest | SlowInput]
 
 
 def _limit_narrowing(columns: int, snapshot: TerminalSnapshot) -> int:
@@ -56,7 +66,7 @@ def _limit_narrowing(columns: int, snapshot: TerminalSnapshot) -> int:
     return columns if snapshot.reflows else max(columns, snapshot.screen.columns)
 
 
-class TerminalView(AutoConnectingTerminalView):
+class TerminalView(SelectableTerminalView):
     """A live terminal that the user can type into and select text in."""
 
     class Clicked(Message):
@@ -74,13 +84,6 @@ class TerminalView(AutoConnectingTerminalView):
             super().__init__()
             self.why = why
 
-    class Marked(Message):
-        """Posted when the user has selected text."""
-
-        def __init__(self, text: str) -> None:
-            super().__init__()
-            self.text = text
-
     class NoScrollback(Message):
         """The user scrolled up, but the program draws on the alternate screen, which keeps no history."""
 
@@ -97,7 +100,9 @@ class TerminalView(AutoConnectingTerminalView):
         self.is_input_held: Callable[[], bool] = lambda: False
         """Whether input must not reach the agent although the user types here."""
         self._pending: _Pending = deque()
-        self._sending_to: TerminalViewer | None = None
+        self._senders: dict[_TerminalId, TerminalViewer] = {}
+        """The connections that are sending input. An upload to one terminal must not hold up the keys for the next."""
+        self._slow_senders = 0
         self._selection_start = CellPosition(0, 0)
         """Where the text selection starts."""
         self._held_button = ""
@@ -247,7 +252,7 @@ class TerminalView(AutoConnectingTerminalView):
             self._pending.append(request)
             self._start_sending_input()
 
-    def send_input(self, item: KeyPress | MouseInput | str) -> None:
+    def send_input(self, item: KeyPress | MouseInput | str | SlowInput) -> None:
         """Queue a key, mouse event or paste for the agent. Ignored unless the user is typing here."""
         if not self._is_typing or self.is_input_held():
             return
@@ -264,22 +269,24 @@ class TerminalView(AutoConnectingTerminalView):
 
     @property
     def is_sending_input(self) -> bool:
-        """Whether typed input is still being sent."""
-        return self._sending_to is not None
+        """Whether typed input is still being sent. Input behind an upload does not count, since that can take long."""
+        return len(self._senders) > self._slow_senders
 
     def _start_sending_input(self) -> None:
-        if self._pending and self._viewer is not None and not self.is_sending_input:
-            self._sending_to = self._viewer
+        terminal = (self._client, self.row.id if self.row else "")
+        if self._pending and self._viewer is not None and terminal not in self._senders:
+            self._senders[terminal] = self._viewer
             # A worker would be cancelled when the widget closes, as a tile does, and lose the remaining input.
-            task = asyncio.create_task(self._send_queued_input(self._viewer, self._pending), name="terminal input")
+            sending = self._send_queued_input(terminal, self._viewer, self._pending)
+            task = asyncio.create_task(sending, name="terminal input")
             _SENDING.add(task)
             task.add_done_callback(_SENDING.discard)
 
     def _close_viewer_connection(self, viewer: TerminalViewer) -> None:
-        if viewer is not self._sending_to:  # otherwise `_send_queued_input` closes it after the remaining input
+        if viewer not in self._senders.values():  # otherwise `_send_queued_input` closes it after the remaining input
             super()._close_viewer_connection(viewer)
 
-    async def _send_queued_input(self, viewer: TerminalViewer, pending: _Pending) -> None:
+    async def _send_queued_input(self, terminal: _TerminalId, viewer: TerminalViewer, pending: _Pending) -> None:
         try:
             while pending:
                 refused = await self._send_next_input(viewer, pending)
@@ -289,7 +296,7 @@ class TerminalView(AutoConnectingTerminalView):
             pending.clear()
             self.post_message(self.Refused(error.message))
         finally:
-            self._sending_to = None
+            del self._senders[terminal]
             if viewer is not self._viewer:
                 await viewer.close()
         self._start_sending_input()
@@ -303,6 +310,8 @@ class TerminalView(AutoConnectingTerminalView):
             return await viewer.send_mouse_event(item)
         if isinstance(item, str):
             return await viewer.paste(item)
+        if not isinstance(item, KeyPress):
+            return await self._send_slow_input(viewer, item)
         pressed = [item]
         # Consecutive keys are sent in one request.
         while pending and isinstance(pending[0], KeyPress) and len(pressed) < HISTORY_BATCH_ROWS:
@@ -310,6 +319,13 @@ class TerminalView(AutoConnectingTerminalView):
             if isinstance(key, KeyPress):
                 pressed.append(key)
         return await viewer.send_keys(pressed)
+
+    async def _send_slow_input(self, viewer: TerminalViewer, item: SlowInput) -> str:
+        self._slow_senders += 1
+        try:
+            return await item.send(viewer)
+        finally:
+            self._slow_senders -= 1
 
     async def _resize_without_loss(self, viewer: TerminalViewer, request: _ResizeRequest) -> str:
         columns = request.columns
@@ -405,19 +421,14 @@ class TerminalView(AutoConnectingTerminalView):
             self._held_button = ""
 
     def on_click(self, event: events.Click) -> None:
-        """Select and copy the word under a double click, unless the agent takes the mouse."""
+        """Select and copy the word under a double click or the line under a triple click, if the mouse is ours."""
         shown = self._viewport.get_line(event.y)
         # A first click that began the typing may have moved the text away from under the pointer.
         has_just_begun = event.time - self._typing_since < self.app.CLICK_CHAIN_TIME_THRESHOLD
-        if (event.button, event.chain) != (1, 2) or shown is None or has_just_begun or self._agent_wants_mouse():
+        if event.button != 1 or event.chain == 1 or shown is None or has_just_begun or self._agent_wants_mouse():
             return
-        gaps = [column for column, cell in enumerate(shown.cells) if cell.data.isspace()]
-        start = max((gap + 1 for gap in gaps if gap <= event.x), default=0)
-        end = min((gap for gap in gaps if gap >= event.x), default=len(shown.cells))
-        if start <= event.x < end:
-            self._selected_range = (CellPosition(event.y, start), CellPosition(event.y, end - 1))
-            self.repaint()
-            self.post_message(self.Marked(self.selected_text))
+        position = TerminalPosition(shown.row, self._viewport.left + event.x)
+        self._select_word_or_line(position, whole_line=event.chain > _WORD_CLICKS)
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         self._scroll_by_wheel(event, "up", -1)
@@ -438,42 +449,3 @@ class TerminalView(AutoConnectingTerminalView):
         """Return the cell under the mouse, or the nearest one."""
         line = max(0, min(event.y, self.size.height - 1))
         return CellPosition(line, max(0, min(event.x, self.size.width - 1)))
-
-    @property
-    def selected_text(self) -> str:
-        if self._selected_range is None:
-            return ""
-        begin, end = sorted(self._selected_range)
-        return self._get_text_between_cells(begin, end)
-
-    @property
-    def unwrapped_text(self) -> str:
-        """The visible text, with wrapped lines joined as the program wrote them."""
-        first = CellPosition(0, -self._viewport.left)
-        last = CellPosition(max(0, self.size.height - 1), BEYOND_ROW)
-        return self._get_text_between_cells(first, last).rstrip("\n")
-
-    def _get_text_between_cells(self, begin: CellPosition, end: CellPosition) -> str:
-        """Return the text between two cells. A line that was wrapped is joined, keeping its spaces."""
-        lines = self._viewport.lines
-        if begin.line >= len(lines):
-            return ""
-        end = min(end, CellPosition(len(lines) - 1, BEYOND_ROW))
-        first_row = lines[begin.line].row
-        last_row = lines[end.line].row
-        first_column = self._viewport.left + begin.column
-        last_column = self._viewport.left + end.column
-        parts = []
-        for number in range(first_row, last_row + 1):
-            row, wrapped_cells = self._get_row(number)
-            start = first_column if number == first_row else 0
-            stop = len(row)
-            if number == last_row:
-                stop = last_column + 1
-                wrapped_cells = 0
-            wrapped_text = "".join(cell.data for cell in row[start:wrapped_cells])
-            parts.append(wrapped_text + "".join(cell.data for cell in row[max(start, wrapped_cells) : stop]).rstrip())
-            if not wrapped_cells:
-                parts[-1] = parts[-1].rstrip()
-                parts.append("\n")
-        return "".join(parts).removesuffix("\n")

@@ -15,6 +15,7 @@ from sot_tui.wake.cells import Cell
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.engine.client import ScrollbackPage
     from sot_tui.wake.terminal import ScreenSnapshot
 
 CellRow = tuple[Cell, ...]
@@ -76,7 +77,14 @@ class Viewport(NamedTuple):
 
 
 def get_screen_row(screen: ScreenSnapshot, row: int) -> TerminalRow:
+    if row >= len(screen.rows):
+        return TerminalRow(())
     return TerminalRow(screen.rows[row], screen.wrapped[row] if row < len(screen.wrapped) else 0)
+
+
+def list_history_rows(page: ScrollbackPage) -> list[TerminalRow]:
+    """`page.wrapped` is empty for a terminal that an old release has started."""
+    return list(map(TerminalRow, page.rows, page.wrapped or [0] * len(page.rows)))
 
 
 def is_row_blank(cells: CellRow) -> bool:
