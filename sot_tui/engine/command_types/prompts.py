@@ -161,6 +161,8 @@ class AttachmentReport(CommandResult):
     """The tags of the attachments that the sender must upload first."""
     as_paths: bool = False
     """An attachment would arrive as a path, although the agent may attach it when it is typed."""
+    paths: tuple[str, ...] = ()
+    """Where each attachment is, once it is uploaded. Older engines do not say."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:

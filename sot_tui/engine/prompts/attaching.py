@@ -111,8 +111,11 @@ def _build_report(core: EngineCore, addressee: Addressee, text: str) -> Attachme
         warnings.append(f"{name}{where} gets only the file's path, and has to read it itself")
     if absent := [name for name, is_absent in mentions.items() if is_absent]:
         warnings.append(f"There is no file {', '.join(absent[:3])}")
-    missing = tuple(attachment.tag for attachment in open_attachment_store(core).list_missing(text))
-    return AttachmentReport(succeeded=True, message=". ".join(warnings), missing=missing, as_paths=as_paths)
+    store = open_attachment_store(core)
+    missing = tuple(attachment.tag for attachment in store.list_missing(text))
+    paths = tuple(map(store.get_path, syntax.list_attachments(text)))
+    message = ". ".join(warnings)
+    return AttachmentReport(succeeded=True, message=message, missing=missing, as_paths=as_paths, paths=paths)
 
 
 @command_handler(CheckAttachments, rescan=False)

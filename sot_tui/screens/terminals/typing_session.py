@@ -14,7 +14,7 @@ from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EnterTask, KeyPress
-from sot_tui.fleet.terminals import classify_terminal_program, describe_how_program_ended
+from sot_tui.fleet.terminals import agent_kind_in_terminal, classify_terminal_program, describe_how_program_ended
 from sot_tui.fleet.values import MAIL, State
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import guards
@@ -28,10 +28,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.seen import SeenWorkTracker
-    from sot_tui.screens.terminals.view import TerminalView
+    from sot_tui.screens.terminals.view import SlowInput, TerminalView
     from sot_tui.screens.window_state import DashboardState
 
 _ENTER = KeyPress("enter")
+_PASTE_KEY = KeyPress("v", ctrl=True)
 _USUAL_OPENING_SECS = 0.1
 """A terminal on this machine sends its first screen within this time."""
 
@@ -243,12 +244,25 @@ class TypingSession:
             return
         if not self.explain_held_keys():
             self._has_switched = False
-            self.place.view.send_input(key)
+            self.place.view.send_input(self._prepare_input(key))
         # An Enter that ends a sentence is no sign that the user has seen the dialog.
         elif key != _ENTER or self._is_mid_sentence or not self.release_held_keys():
             is_text = isinstance(key, str) or len(key.name) == 1
             self._is_mid_sentence = is_text or (self._is_mid_sentence and key != _ENTER)
             self.report_held_key(f"Nothing was typed: {self.explain_held_keys()}")
+
+    def _prepare_input(self, key: KeyPress | str) -> KeyPress | str | SlowInput:
+        """Let an image reach an agent on another machine, which can read neither our files nor our clipboard."""
+        may_hold_image = "/" in key if isinstance(key, str) else key == _PASTE_KEY
+        entry = self._entry if may_hold_image else None
+        if entry is None or not agent_kind_in_terminal(entry.agent.row):
+            return key
+        machine = self._dashboard.get_machine(entry)
+        if machine is self._dashboard.local:
+            return key
+        from sot_tui.screens.machines.image_paste import RemoteImagePaste  # noqa: PLC0415  (not in the first frame)
+
+        return RemoteImagePaste(machine, entry.agent, key)
 
     def release_held_keys(self) -> bool:
         """Let the keys through to a dialog, if the user has had time to see it. Return whether they are free now."""

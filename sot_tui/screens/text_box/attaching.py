@@ -1,4 +1,4 @@
-"""Recognises files that are dropped into a text box, and uploads attachments to the agent's machine."""
+"""Recognises files that are dropped into a text box or a terminal, and uploads attachments to the agent's machine."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ from typing import NamedTuple
 from urllib.parse import unquote
 
 from sot_tui.agents.prompts import syntax
-from sot_tui.agents.prompts.attachments import AttachmentStore
+from sot_tui.agents.prompts.attachments import IMAGE_SUFFIXES, AttachmentStore
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.client import CheckAttachments, EngineClient, PromptTarget, UploadAttachment
+from sot_tui.engine.client import AttachmentReport, CheckAttachments, EngineClient, PromptTarget, UploadAttachment
+from sot_tui.screens import clipboard
 
 _MAX_DROP_CHARS = 8192
 """A longer paste is treated as text."""
@@ -20,6 +21,16 @@ _MAX_DROP_CHARS = 8192
 
 def open_local_store() -> AttachmentStore:
     return AttachmentStore(Disk(), os.environ)
+
+
+def store_clipboard_image() -> syntax.Attachment | None:
+    """Store the image on the clipboard, if there is one. Blocks, and raises RefusedError."""
+    image = clipboard.read_image()
+    return open_local_store().add("clipboard.png", image) if image else None
+
+
+def has_image_suffix(path: str) -> bool:
+    return path.lower().endswith(IMAGE_SUFFIXES)
 
 
 def parse_dropped_paths(pasted: str) -> list[str]:
@@ -32,10 +43,10 @@ def parse_dropped_paths(pasted: str) -> list[str]:
         return []
     if "\0" in unquote(text):  # no path contains NUL, which a URL can spell as %00
         return []
-    # A bare path may contain spaces, so the whole text is tried before it is split.
-    single_path = _to_path(text)
-    if os.path.isabs(single_path) and os.path.lexists(single_path):
-        return [single_path]
+    # A bare path may contain spaces, so whole lines are tried before they are split into words.
+    bare_paths = [_to_path(line) for line in text.splitlines()]
+    if all(os.path.isabs(path) and os.path.lexists(path) for path in bare_paths):
+        return bare_paths
     try:
         paths = [_to_path(word) for word in shlex.split(text)]
     except ValueError:  # an unbalanced quote, as in ordinary text
@@ -45,7 +56,8 @@ def parse_dropped_paths(pasted: str) -> list[str]:
 
 def _to_path(word: str) -> str:
     if word.startswith("file://"):
-        return unquote(word.removeprefix("file://").removeprefix("localhost"))
+        host, slash, path = word.removeprefix("file://").partition("/")
+        return unquote(slash + path) if host in {"", "localhost", os.uname().nodename} else word
     return os.path.expanduser(word) if word.startswith("~/") else word
 
 
@@ -71,9 +83,24 @@ class Destination(NamedTuple):
         # An older engine fails this check. An attachment is then an error, but an @mention can still go as plain text.
         if not report.succeeded and syntax.list_attachments(text):
             raise RefusedError(report.message)
+        await self._upload_missing(text, report)
+        return report.succeeded
+
+    async def upload_for_pasting(self, attachments: list[syntax.Attachment]) -> dict[syntax.Attachment, str]:
+        """Upload files, and return their paths on the agent's machine. Raises RefusedError."""
+        distinct = list(dict.fromkeys(attachments))
+        text = " ".join(attachment.tag for attachment in distinct)
+        report = await self.client.run_command(CheckAttachments(self.target, text))
+        if not report.succeeded:
+            raise RefusedError(report.message)
+        if len(report.paths) != len(distinct):
+            raise RefusedError("its sot-tui is too old for this. Use the prompt box, or upgrade it")
+        await self._upload_missing(text, report)
+        return dict(zip(distinct, report.paths, strict=True))
+
+    async def _upload_missing(self, text: str, report: AttachmentReport) -> None:
         parts = await asyncio.to_thread(open_local_store().split_for_upload, text, report.missing)
         for part in parts:
             outcome = await self.client.run_command(UploadAttachment(part))
             if not outcome.succeeded:
                 raise RefusedError(outcome.message)
-        return report.succeeded

@@ -11,11 +11,15 @@ from textual.message import Message
 from textual.widgets import TextArea
 
 from sot_tui.agents.prompts import syntax
-from sot_tui.agents.prompts.attachments import IMAGE_SUFFIXES
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.task_text import ATTACHMENT_TAG
 from sot_tui.screens import clipboard
-from sot_tui.screens.text_box.attaching import open_local_store, parse_dropped_paths
+from sot_tui.screens.text_box.attaching import (
+    has_image_suffix,
+    open_local_store,
+    parse_dropped_paths,
+    store_clipboard_image,
+)
 from sot_tui.screens.text_box.box import TextBox
 
 if TYPE_CHECKING:
@@ -82,13 +86,13 @@ class PromptField(TextBox):
         if action != "paste_image":
             return await super().run_own_action(action)
         try:
-            image = await asyncio.to_thread(clipboard.read_image)
+            image = await asyncio.to_thread(store_clipboard_image)
             if not image and self.app.clipboard:
                 self.action_paste()
             elif not image:
                 self.post_message(self.Attached(f"Not attached: {clipboard.explain_missing_image()}"))
             else:
-                self._insert_tags([(await asyncio.to_thread(open_local_store().add, "clipboard.png", image)).tag])
+                self._insert_tags([image.tag])
         except RefusedError as refused:
             self.post_message(self.Attached(f"Not attached: {refused.message}"))
         return True
@@ -156,6 +160,6 @@ class PromptField(TextBox):
 def _copy_dropped_files(pasted: str, *, any_file: bool) -> list[str]:
     """Store the files whose paths were pasted, and return their tags. Empty if the paste should stay text."""
     paths = parse_dropped_paths(pasted)
-    if any(map(os.path.isdir, paths)) or not (any_file or all(path.lower().endswith(IMAGE_SUFFIXES) for path in paths)):
+    if any(map(os.path.isdir, paths)) or not (any_file or all(map(has_image_suffix, paths))):
         return []
     return [open_local_store().add_file(path).tag for path in paths]

@@ -53,6 +53,9 @@ def test_tag_is_no_part_of_a_branch_or_a_subject():
         ("/a/my\\ shot.png ", ["/a/my shot.png"]),
         ("'/a/my shot.png' \"/b.jpg\"", ["/a/my shot.png", "/b.jpg"]),
         ("file:///a/my%20shot.png\r\n", ["/a/my shot.png"]),
+        (f"file://{os.uname().nodename}/a.png\nfile://localhost/b.png", ["/a.png", "/b.png"]),
+        ("file://elsewhere/a.png", []),
+        ("", []),
         ("/a.png is it", []),
         ("/it's.png", []),
         ("file:///a%00.png", []),
@@ -60,6 +63,13 @@ def test_tag_is_no_part_of_a_branch_or_a_subject():
 )
 def test_dropped_paths_are_read_as_terminals_write_them(pasted, paths):
     assert parse_dropped_paths(pasted) == paths
+
+
+def test_bare_paths_with_spaces_are_read_line_by_line(tmp_path):
+    files = [tmp_path / "my shot.png", tmp_path / "it's mine.png"]
+    for file in files:
+        file.touch()
+    assert parse_dropped_paths("\r".join(map(str, files))) == list(map(str, files))
 
 
 @pytest.mark.parametrize("name", ["-$(x) [b].txt", "..", ".env", "界" * 80 + "." + "x" * 30, "a\x1b\udcff.log"])
