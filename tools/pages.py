@@ -93,15 +93,16 @@ new_line = "enter"
 
 ## Keyboard layouts
 
-Text arrives as you type it, on any layout. On a Latin layout, such as French or Dvorak, a key is the character that it types.
+Text arrives as you type it, on any layout. On a Latin layout, such as French or Dvorak, a key is the
+character that it types.
 
 On other layouts, such as Russian or Greek, it depends on your terminal:
 
 | Terminal | Letter keys, such as `j` | Keys with Ctrl |
 |---|---|---|
-| kitty, Ghostty and others that report a key's position | work in the place that they have on a US keyboard | work |
+| kitty, Ghostty and others that report a key's position | work where a US keyboard has them | work |
 | tmux, xterm, Apple's Terminal | need a Latin layout, and the dashboard says so | work |
-| WezTerm by default, iTerm2 up to 3.6 | need a Latin layout | work on the standard Russian, Ukrainian and Greek layouts |
+| WezTerm by default, iTerm2 up to 3.6 | need a Latin layout | work on standard Russian, Ukrainian and Greek |
 
 You can also bind your own letters, as in `down = ["down", "j", "о"]`.
 """
