@@ -60,6 +60,8 @@ HIGH_FROM = 24
 """Below this height, that of a standard terminal, the areas around a list shrink to make room for it."""
 
 _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
+_TO_THE_END = 1_000_000
+LINES_BY_LIST_ACTION = {"up": -1, "down": 1, "first": -_TO_THE_END, "last": _TO_THE_END}
 P = ParamSpec("P")
 G = TypeVar("G", bound="ActionGroup")
 
@@ -108,6 +110,12 @@ class BaseScreen(PatchedScreen[T]):
         """Copy text and say how far it got. `what` names it; by default, its length does."""
         # The clipboard is this machine's, so the message names no other.
         self.dashboard.copier.copy(self.app, text, self.dashboard.local.show_command_result, what)
+
+    def copy_selection_in(self, widget: Widget) -> None:
+        """Copy the text that the mouse has selected in a widget, if there is any."""
+        selected = widget.get_selection(widget.text_selection) if widget.text_selection else None
+        if selected and selected[0]:
+            self.copy_with_notice(selected[0])
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:
@@ -386,19 +394,19 @@ class Dialog(BaseScreen[T], ModalScreen[T]):
             self._usual_subtitle = frame.border_subtitle or ""
             frame.border_subtitle = show.make_sanitized_content("Waiting for the background service · Esc cancels")
 
-    def find_step_of_letter(self, event: Key) -> int:
-        """Return 1 or -1 if a letter moves down or up in lists, as `j` and `k` do, and has no other meaning here."""
+    def find_list_action(self, event: Key) -> str | None:
+        """Return what a letter such as `j` does in lists, unless it has another meaning in this dialog."""
         letter = event.character or ""
         if not letter.isalpha() or actions.find_action_name_for_character(letter, self.active_context):
-            return 0
-        name = actions.find_action_name_for_character(letter, actions.KeyContext.LISTS)
-        return {"down": 1, "up": -1}.get(name or "", 0)
+            return None
+        action = actions.find_action_name_for_character(letter, actions.KeyContext.LISTS)
+        return action if action in LINES_BY_LIST_ACTION else None
 
     @on(Key)
     def _scroll_on_list_letter(self, event: Key) -> None:
-        step = self.find_step_of_letter(event)
-        if step:
-            self.scroll_text(step)
+        action = self.find_list_action(event)
+        if action:
+            self.scroll_text(LINES_BY_LIST_ACTION[action])
 
     def scroll_text(self, lines: int) -> None:
         """Scroll the first part of the dialog that is too long to show whole."""

@@ -40,10 +40,15 @@ def is_spacing_mark(char: str) -> bool:
     return unicodedata.category(char) == "Mc" or char in _SPACING_VOWELS
 
 
+def is_inside_letter(text: str, index: int) -> bool:
+    """Return whether a cut or a cursor at `index` would part a letter from its marks."""
+    return 0 < index < len(text) and (is_attached(text[index]) or is_spacing_mark(text[index]))
+
+
 def find_cut(text: str, index: int) -> int:
     """Return the last place up to `index` that does not part a letter from its marks, or `index` if there is none."""
     cut = index
-    while 0 < cut < len(text) and (is_attached(text[cut]) or is_spacing_mark(text[cut])):
+    while is_inside_letter(text, cut):
         cut -= 1
     return cut or index
 

@@ -257,14 +257,6 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
         self.refresh()
 
     @property
-    def selected_text(self) -> str:
-        """Return the text that the mouse has selected, if any."""
-        if self.text_selection is None:
-            return ""
-        selected = self.get_selection(self.text_selection)
-        return selected[0] if selected else ""
-
-    @property
     def text_to_copy(self) -> str:
         """The selected text, or else the Markdown source of the last visible answer, or else all visible text."""
         return self.selected_text or show.sanitize_for_editing(self.frame.answer) or self.visible_text

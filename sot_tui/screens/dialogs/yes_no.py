@@ -157,8 +157,7 @@ class YesNoDialog(Dialog[T]):
                 if button
                 else actions.find_action_name_for_character(event.character, self.KEY_CONTEXT)
             )
-            if self.find_step_of_letter(event):
-                name = "down"
+            name = name or self.find_list_action(event)
             is_unused = name is None or (name in _CONFIRMING_ACTIONS and self._find_button(name) is None)
             if is_unused or (name not in _CONFIRMING_ACTIONS and event.time - self._stray_text_at < PAUSE_SECS):
                 self._stray_text_at = event.time

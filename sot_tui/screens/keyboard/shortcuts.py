@@ -45,9 +45,9 @@ class LayoutAdapter:
         if is_letter and pressed.name.isascii():
             self._has_explained = False
             return event
-        if _is_bound(format_textual_key_name(pressed), screen):
+        if not pressed.name.isascii() and _is_bound(format_textual_key_name(pressed), screen):
             return event
-        us_event = get_us_key_event(event)
+        us_event = get_us_key_event(event) or _translate_digit(event)
         if us_event is None and is_letter and not self._has_explained:
             self._explain_unknown_key(pressed)
         return us_event or event
@@ -65,6 +65,16 @@ def _is_bound(key: str, screen: Screen[object]) -> bool:
         return False
     context = screen.get_text_field_key_context() or screen.active_context
     return actions.find_action_name_for_key(key, context) is not None
+
+
+def _translate_digit(event: Key) -> Key | None:
+    """Return the event of the ASCII digit for a digit of another script, such as Persian."""
+    character = event.character or ""
+    if character.isascii() or not character.isdecimal():
+        return None
+    digit = Key(str(int(character)), None)
+    digit.time = event.time
+    return digit
 
 
 def _wrap_invisible_text(event: Key) -> Key | Paste:

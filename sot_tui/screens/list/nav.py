@@ -348,9 +348,7 @@ class AgentListScreen(BaseScreen[None]):
 
     @on(TextSelected)
     def _copy_selected_conversation_text(self) -> None:
-        text = self.pane.conversation.selected_text
-        if text:
-            self.copy_with_notice(text)
+        self.copy_selection_in(self.pane.conversation)
 
     # -- actions: terminal and conversation --------------------------------------------------------------------------
 

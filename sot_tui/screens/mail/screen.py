@@ -438,6 +438,9 @@ class MessagesScreen(BaseScreen[None]):
         self.set_focus(self.pane.reply.field)
         return None
 
+    def on_text_selected(self) -> None:
+        self.copy_selection_in(self.pane.view)
+
     def on_paste(self) -> None:
         self.machine_state.show_error(f"Nothing was pasted. Press {key_label_for('reply', KeyContext.MESSAGES)} first")
 

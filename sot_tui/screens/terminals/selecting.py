@@ -10,7 +10,13 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.terminals.live import AutoConnectingTerminalView
 from sot_tui.screens.terminals.picture import BEYOND_HISTORY, HISTORY_BATCH_ROWS
 from sot_tui.screens.terminals.viewport import BEYOND_ROW, CellPosition, TerminalRow, get_screen_row, list_history_rows
-from sot_tui.screens.terminals.wrapped_lines import RowReader, TerminalPosition, TextSpan, WrappedLine
+from sot_tui.screens.terminals.wrapped_lines import (
+    RowReader,
+    TerminalPosition,
+    TextSpan,
+    WrappedLine,
+    find_broken_address,
+)
 
 
 class _ClickedText(NamedTuple):
@@ -18,6 +24,17 @@ class _ClickedText(NamedTuple):
 
     selected_range: tuple[CellPosition, CellPosition]
     text: str
+
+
+def _find_clicked_text(
+    get_row: RowReader, position: TerminalPosition, *, whole_line: bool
+) -> tuple[str, TextSpan] | None:
+    address = None if whole_line else find_broken_address(get_row, position)
+    if address:
+        return address
+    line = WrappedLine(get_row, position.row)
+    span = line.span if whole_line else line.find_word(position)
+    return (span.read_text(get_row), span) if span else None
 
 
 class SelectableTerminalView(AutoConnectingTerminalView):
@@ -41,14 +58,14 @@ class SelectableTerminalView(AutoConnectingTerminalView):
             get_row = self._get_row
         if self._get_row(position.row) != clicked_row:
             return  # the text has moved meanwhile
-        line = WrappedLine(get_row, position.row)
-        span = line.span if whole_line else line.find_word(position)
-        if span is None:
+        clicked = _find_clicked_text(get_row, position, whole_line=whole_line)
+        if clicked is None:
             return
+        text, span = clicked
         first = self._viewport.locate_cell(*span.first) or CellPosition(0, 0)
         last = self._viewport.locate_cell(*span.last) or CellPosition(self.size.height - 1, BEYOND_ROW)
         self._selected_range = (first, last)
-        self._clicked_text = _ClickedText(self._selected_range, span.read_text(get_row))
+        self._clicked_text = _ClickedText(self._selected_range, text)
         self.repaint()
         self.post_message(self.Marked(self.selected_text))
 

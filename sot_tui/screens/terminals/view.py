@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import suppress
-from time import monotonic
 from typing import TYPE_CHECKING, Protocol
 
 from textual.geometry import Offset, Region
@@ -96,7 +95,7 @@ class TerminalView(SelectableTerminalView):
         self.has_conversation = False
         """Whether there is a conversation to scroll in where the terminal has no history."""
         self._is_typing = False
-        self._typing_since = 0.0
+        self._first_click: TerminalPosition | None = None
         self.is_input_held: Callable[[], bool] = lambda: False
         """Whether input must not reach the agent although the user types here."""
         self._pending: _Pending = deque()
@@ -156,7 +155,6 @@ class TerminalView(SelectableTerminalView):
         self._claimed = None
         if typing:
             self._reset_scroll()
-            self._typing_since = monotonic()
             self._ends_pause.set()
         self._sync_driver_key_parsing_mode()
         self._report_focus()
@@ -423,12 +421,14 @@ class TerminalView(SelectableTerminalView):
     def on_click(self, event: events.Click) -> None:
         """Select and copy the word under a double click or the line under a triple click, if the mouse is ours."""
         shown = self._viewport.get_line(event.y)
-        # A first click that began the typing may have moved the text away from under the pointer.
-        has_just_begun = event.time - self._typing_since < self.app.CLICK_CHAIN_TIME_THRESHOLD
-        if event.button != 1 or event.chain == 1 or shown is None or has_just_begun or self._agent_wants_mouse():
+        if event.button != 1 or shown is None or self._agent_wants_mouse():
             return
         position = TerminalPosition(shown.row, self._viewport.left + event.x)
-        self._select_word_or_line(position, whole_line=event.chain > _WORD_CLICKS)
+        if event.chain == 1:
+            self._first_click = position
+        # The first click begins the typing, which in a narrow window moves the text away from under the pointer.
+        elif position == self._first_click:
+            self._select_word_or_line(position, whole_line=event.chain > _WORD_CLICKS)
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         self._scroll_by_wheel(event, "up", -1)

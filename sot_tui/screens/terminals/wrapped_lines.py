@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections.abc import Callable
 from itertools import accumulate
 from typing import TYPE_CHECKING
+from urllib.parse import unquote
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.screens.terminals.cells import get_row_text_and_character_columns
@@ -131,6 +132,33 @@ class WrappedLine:
         row = self.rows[number]
         _, columns = get_row_text_and_character_columns(self._get_row(row).cells)
         return TerminalPosition(row, columns[index - offsets[number]])
+
+
+def find_broken_address(get_row: RowReader, position: TerminalPosition) -> tuple[str, TextSpan] | None:
+    """Return the address at a position if its program has broken it over several rows itself, as agents do.
+
+    The parts are recognised by their common link. They must spell that link, so only visible text is returned.
+    """
+    cells = get_row(position.row).cells
+    link = cells[position.column].link if position.column < len(cells) else ""
+    if not link:
+        return None
+
+    def find_linked_columns(row: int) -> list[int]:
+        return [column for column, cell in enumerate(get_row(row).cells) if cell.link == link]
+
+    first = position.row
+    while find_linked_columns(first - 1):
+        first -= 1
+    positions: list[TerminalPosition] = []
+    row = first
+    while columns := find_linked_columns(row):
+        positions += [TerminalPosition(row, column) for column in columns]
+        row += 1
+    text = "".join(get_row(row).cells[column].data.strip() for row, column in positions)
+    if unquote(text) != unquote(link):
+        return None
+    return text, TextSpan(positions[0], positions[-1])
 
 
 def _strip_punctuation(address: str) -> str:

@@ -11,6 +11,7 @@ from textual.widgets import TextArea
 from sot_tui.base.text import sanitize_lines
 from sot_tui.screens.internals.widgets import paste_text, stop_watching_app
 from sot_tui.screens.internals.word_keys import keep_words_whole_in_area
+from sot_tui.screens.letters import is_inside_letter
 
 if TYPE_CHECKING:
     from textual.events import Paste
@@ -47,6 +48,21 @@ class SanitizedTextArea(TextArea):
         stop_watching_app(self)
         if self.draft:
             self.draft.close(self.text)
+
+    def action_cursor_left(self, select: bool = False) -> None:
+        super().action_cursor_left(select)
+        while self._is_cursor_inside_letter:
+            super().action_cursor_left(select)
+
+    def action_cursor_right(self, select: bool = False) -> None:
+        super().action_cursor_right(select)
+        while self._is_cursor_inside_letter:
+            super().action_cursor_right(select)
+
+    @property
+    def _is_cursor_inside_letter(self) -> bool:
+        row, column = self.cursor_location
+        return self.show_cursor and is_inside_letter(self.document[row], column)
 
     async def on_paste(self, event: Paste) -> None:
         event.stop()

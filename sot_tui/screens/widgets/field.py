@@ -9,7 +9,7 @@ from textual.containers import Horizontal
 from textual.content import Content
 from textual.widgets import Input
 
-from sot_tui.screens import show
+from sot_tui.screens import letters, show
 from sot_tui.screens.internals.word_keys import keep_words_whole_in_field
 
 if TYPE_CHECKING:
@@ -53,6 +53,16 @@ class TextField(Input):
         if event.key in self.intercepted_keys and self.key_handler is not None and self.key_handler(event.key):
             event.stop()
             event.prevent_default()
+
+    def action_cursor_left(self, select: bool = False) -> None:
+        super().action_cursor_left(select)
+        while letters.is_inside_letter(self.value, self.cursor_position):
+            super().action_cursor_left(select)
+
+    def action_cursor_right(self, select: bool = False) -> None:
+        super().action_cursor_right(select)
+        while letters.is_inside_letter(self.value, self.cursor_position):
+            super().action_cursor_right(select)
 
     def on_paste(self, event: Paste) -> None:
         """Join pasted lines and strip control characters. Textual's `Input` would keep only the first line."""

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.widgets import OptionList
 
-from sot_tui.screens.base_screen import Dialog
+from sot_tui.screens.base_screen import LINES_BY_LIST_ACTION, Dialog
 
 if TYPE_CHECKING:
     from textual.events import Key
@@ -21,15 +21,15 @@ class TickList(OptionList):
     def on_key(self, event: Key) -> None:
         index = self.highlighted or 0
         last = self.option_count - 1
-        step = {"up": -1, "down": 1}.get(event.key) or self.query_ancestor(Dialog).find_step_of_letter(event)
+        action = event.key if event.key in {"up", "down"} else self.query_ancestor(Dialog).find_list_action(event)
         if event.key == "space":
             self.action_select()
         elif event.key == "up" and index == 0:
             self.screen.focus_previous()
         elif event.key == "down" and index == last:
             self.screen.focus_next()
-        elif step:
-            self.highlighted = max(0, min(last, index + step))
+        elif action:
+            self.highlighted = max(0, min(last, index + LINES_BY_LIST_ACTION[action]))
         else:
             return
         event.stop()

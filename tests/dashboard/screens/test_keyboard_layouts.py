@@ -1,13 +1,15 @@
 """The dashboard on other keyboard layouts: its keys work or say why not, and typed text stays as it is."""
 
 import pytest
+from textual.widgets import Input
 
-from sot_tui.engine.client import KeyPress
+from sot_tui.engine.client import AnswerDialog, KeyPress
 from sot_tui.keys.contexts import KeyContext
 from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions
 from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.internals.key_parser import KeyParser
+from sot_tui.screens.terminals import question
 from tests.support.screens.scenes import open_scene, press
 
 RUSSIAN_J = "\x1b[1086::106;;1086u"
@@ -21,6 +23,10 @@ async def send(opened, data):
     for event in KeyParser().feed(data):
         opened.app.post_message(event)
     await press(opened)
+
+
+def read_field(field):
+    return field.value if isinstance(field, Input) else field.text
 
 
 async def test_russian_letters_are_keys_in_the_list_and_text_in_the_filter():
@@ -75,4 +81,30 @@ async def test_invisible_characters_that_are_typed_reach_a_text_box(key):
         await opened.until(lambda: opened.app.screen.is_text_field_focused)
         field = opened.app.focused
         await send(opened, text)
-        await opened.until(lambda: getattr(field, "text", None) == text or getattr(field, "value", None) == text)
+        await opened.until(lambda: read_field(field) == text)
+
+
+@pytest.mark.parametrize("key", ["n", "slash"], ids=["text box", "field"])
+async def test_arrow_keys_keep_a_letter_with_its_marks(key):
+    async with open_scene() as opened:
+        await press(opened, key)
+        await opened.until(lambda: opened.app.screen.is_text_field_focused)
+        field = opened.app.focused
+        await send(opened, "किताब")
+        await press(opened, "left", "left", "1", "home", "right", "2")
+        assert read_field(field) == "कि21ताब"
+
+
+async def test_russian_comma_is_the_help_key_in_whose_place_it_lies():
+    async with open_scene() as opened:
+        await send(opened, "\x1b[46:44:47;2;44u")
+        await opened.until(lambda: isinstance(opened.app.screen, HelpScreen))
+
+
+async def test_digit_of_another_script_answers_a_request(monkeypatch):
+    monkeypatch.setattr(question, "READ_SECS", 0)
+    async with open_scene({"api": "? ls"}) as opened:
+        scene = opened.app.machine_state.client
+        await opened.until(lambda: "answer" in opened.widget_text("#keys"))
+        await send(opened, "۱")
+        await opened.until(lambda: scene.commands_of_type(AnswerDialog))

@@ -225,6 +225,8 @@ async def test_copy_takes_the_part_selected_with_the_mouse(comm_home: Path) -> N
         await opened.pilot.mouse_down("#thread", offset=(3, 2))
         await opened.pilot.hover("#thread", offset=(8, 2))
         await opened.pilot.mouse_up("#thread", offset=(8, 2))
+        await opened.until(lambda: opened.app.clipboard == "second")
+        opened.app.copy_to_clipboard("other")
         await opened.pilot.press("ctrl+c")
         await opened.until(lambda: opened.app.clipboard == "second")
 

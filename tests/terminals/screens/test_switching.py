@@ -194,11 +194,12 @@ async def test_slow_terminal_gets_its_keys_after_its_tile_has_closed():
         await one.until(lambda: typed(one, "api") == "go")
 
 
-async def test_double_click_copies_a_word():
+@pytest.mark.parametrize("keys", [["enter"], []], ids=["typing", "from the list"])
+async def test_double_click_copies_a_word(keys):
     scene = Scene({"api": "o"})
     scene.viewers["api"] = terminal("see src/shop.py:12 now")
     async with open_scene(scene) as one:
-        await press(one, "enter")
-        one.nav.pane.view._typing_since = 0
+        await press(one, *keys)
+        await one.until(lambda: "shop.py" in one.nav.pane.view.visible_text)
         await one.pilot.click(one.nav.pane.view, offset=(8, 0), times=2)
         await one.until(lambda: one.app.clipboard == "src/shop.py:12")

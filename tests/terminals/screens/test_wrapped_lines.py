@@ -26,7 +26,6 @@ async def typing_in(viewer):
 
 
 async def click(one, view, offset, times):
-    view._typing_since = 0
     await one.pilot.click(view, offset=offset, times=times)
 
 
@@ -49,6 +48,20 @@ async def test_double_click_on_any_part_of_a_word_copies_all_of_it(word, offset)
         await click(one, view, offset, 2)
         await one.until(lambda: one.app.clipboard)
         assert one.app.clipboard == word
+
+
+@pytest.mark.parametrize(
+    ("link", "copied"),
+    [("https://example.org/a/b", "https://example.org/a/b"), ("https://example.org/a/b/hidden", "a/b")],
+)
+async def test_double_click_joins_an_address_that_its_program_broke_only_if_it_spells_its_link(link, copied):
+    start = f"\x1b]8;;{link}\x1b\\"
+    end = "\x1b]8;;\x1b\\"
+    output = f"See {start}https://example.org/{end}\r\n  {start}a/b{end} now"
+    async with typing_in(FakeViewer(output.encode(), steady=True)) as (one, view):
+        await click(one, view, (3, 1), 2)
+        await one.until(lambda: one.app.clipboard)
+        assert one.app.clipboard == copied
 
 
 async def test_triple_click_copies_the_line_as_it_was_written():

@@ -43,7 +43,7 @@ async def test_click_ticks_a_line_and_letters_move_without_leaving_the_list(make
         ticks = dialog.query_one(TickList)
         await opened.pilot.click(ticks, offset=(5, 1))
         await opened.until(lambda: "[x] two" in opened.screen_text())
-        for keys, line in (("jjj", 2), ("k", 1), ("kkk", 0)):
+        for keys, line in (("jjj", 2), ("k", 1), ("kkk", 0), ("G", 2), ("g", 0)):
             await press(opened, *keys)
             assert (ticks.highlighted, dialog.focused) == (line, ticks)
 
