@@ -6,6 +6,7 @@ Input is sent to the agent in order, as structured values. There is no local ech
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
@@ -95,7 +96,10 @@ class TerminalView(SelectableTerminalView):
         self.has_conversation = False
         """Whether there is a conversation to scroll in where the terminal has no history."""
         self._is_typing = False
-        self._first_click: TerminalPosition | None = None
+        self._first_click: tuple[TerminalPosition, str] | None = None
+        """The place of the last single click, and the text of its row."""
+        self._own_click_at = -math.inf
+        """When the last click ended that did not go to the agent."""
         self.is_input_held: Callable[[], bool] = lambda: False
         """Whether input must not reach the agent although the user types here."""
         self._pending: _Pending = deque()
@@ -345,6 +349,10 @@ class TerminalView(SelectableTerminalView):
             return False
         return bool(screen.modes & _MOUSE_MODES) and not self.is_input_held()
 
+    def _continues_own_click(self, event: events.MouseEvent) -> bool:
+        """A double click stays ours, although its first click has begun the typing and the agent wants the mouse."""
+        return event.time - self._own_click_at < self.app.CLICK_CHAIN_TIME_THRESHOLD
+
     def _send_mouse_event(self, kind: str, event: events.MouseEvent, button: str) -> bool:
         """Send a mouse event to the agent, unless it is outside the agent's screen. Return whether it was sent."""
         screen = self._screen
@@ -360,7 +368,7 @@ class TerminalView(SelectableTerminalView):
         button = _BUTTONS.get(event.button, "")
         if not button:
             return
-        if self._agent_wants_mouse():
+        if self._agent_wants_mouse() and not self._continues_own_click(event):
             if self._send_mouse_event("press", event, button):
                 self._held_button = button
                 self.capture_mouse()
@@ -395,6 +403,7 @@ class TerminalView(SelectableTerminalView):
         self.release_mouse()
         if self._is_selecting:
             self._is_selecting = False
+            self._own_click_at = event.time
             # The screen was frozen during the selection. Read the selected text first, and then catch up.
             if self._deferred_screen is not None:
                 newest = self._deferred_screen
@@ -421,13 +430,14 @@ class TerminalView(SelectableTerminalView):
     def on_click(self, event: events.Click) -> None:
         """Select and copy the word under a double click or the line under a triple click, if the mouse is ours."""
         shown = self._viewport.get_line(event.y)
-        if event.button != 1 or shown is None or self._agent_wants_mouse():
+        if event.button != 1 or shown is None or not self._continues_own_click(event):
             return
         position = TerminalPosition(shown.row, self._viewport.left + event.x)
+        clicked = (position, "".join(cell.data for cell in shown.cells).rstrip())
         if event.chain == 1:
-            self._first_click = position
-        # The first click begins the typing, which in a narrow window moves the text away from under the pointer.
-        elif position == self._first_click:
+            self._first_click = clicked
+        # The first click begins the typing, which can resize the terminal and move the text from under the pointer.
+        elif clicked == self._first_click:
             self._select_word_or_line(position, whole_line=event.chain > _WORD_CLICKS)
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:

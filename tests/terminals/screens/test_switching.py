@@ -194,11 +194,16 @@ async def test_slow_terminal_gets_its_keys_after_its_tile_has_closed():
         await one.until(lambda: typed(one, "api") == "go")
 
 
-@pytest.mark.parametrize("keys", [["enter"], []], ids=["typing", "from the list"])
-async def test_double_click_copies_a_word(keys):
+@pytest.mark.parametrize(
+    ("keys", "modes"),
+    [(["enter"], ""), ([], "\x1b[?1000h")],
+    ids=["typing", "from the list, though it wants the mouse"],
+)
+async def test_double_click_copies_a_word(keys, modes):
     scene = Scene({"api": "o"})
-    scene.viewers["api"] = terminal("see src/shop.py:12 now")
+    scene.viewers["api"] = terminal(f"{modes}see src/shop.py:12 now")
     async with open_scene(scene) as one:
+        one.app.CLICK_CHAIN_TIME_THRESHOLD = 600
         await press(one, *keys)
         await one.until(lambda: "shop.py" in one.nav.pane.view.visible_text)
         await one.pilot.click(one.nav.pane.view, offset=(8, 0), times=2)

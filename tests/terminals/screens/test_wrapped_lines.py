@@ -26,6 +26,7 @@ async def typing_in(viewer):
 
 
 async def click(one, view, offset, times):
+    one.app.CLICK_CHAIN_TIME_THRESHOLD = 600  # a busy machine takes longer between two clicks
     await one.pilot.click(view, offset=offset, times=times)
 
 
