@@ -23,6 +23,7 @@ from sot_tui.screens import actions, show
 from sot_tui.screens.internals.widgets import PatchedScreen, clear_style_cache
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine
 from sot_tui.screens.widgets.lines import LineList
+from sot_tui.screens.widgets.selection import read_selection
 from sot_tui.screens.widgets.status_lines import (
     KeyHintLine,
     StatusMessageLine,
@@ -113,9 +114,9 @@ class BaseScreen(PatchedScreen[T]):
 
     def copy_selection_in(self, widget: Widget) -> None:
         """Copy the text that the mouse has selected in a widget, if there is any."""
-        selected = widget.get_selection(widget.text_selection) if widget.text_selection else None
-        if selected and selected[0]:
-            self.copy_with_notice(selected[0])
+        text = read_selection(widget)
+        if text:
+            self.copy_with_notice(text)
 
     @work(exit_on_error=False)
     async def start_worker(self, job: Callable[[], Awaitable[object]]) -> None:

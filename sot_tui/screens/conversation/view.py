@@ -19,6 +19,7 @@ from textual.widget import Widget
 from sot_tui.screens import actions, show
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader
 from sot_tui.screens.conversation.values import SEARCHING, RenderOptions, Transcript, VisibleConversationLines
+from sot_tui.screens.widgets.selection import read_selection
 from sot_tui.screens.widgets.step_keys import ScrollKeysMixin
 
 if TYPE_CHECKING:
@@ -259,7 +260,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     @property
     def text_to_copy(self) -> str:
         """The selected text, or else the Markdown source of the last visible answer, or else all visible text."""
-        return self.selected_text or show.sanitize_for_editing(self.frame.answer) or self.visible_text
+        return read_selection(self) or show.sanitize_for_editing(self.frame.answer) or self.visible_text
 
     # -- keys and mouse ------------------------------------------------------------------------------------------------
 
@@ -286,7 +287,7 @@ class ConversationView(ScrollKeysMixin, Widget, can_focus=True):
     def on_click(self, event: events.Click) -> None:
         """Unfold or fold the tool calls that were clicked."""
         offset = event.get_content_offset(self)
-        if offset and not self.selected_text:
+        if offset and not read_selection(self):
             self._queue_commands_and_request_redraw(lambda document: document.toggle_tool_calls_at_line(offset.y))
 
     def toggle_tool_calls(self) -> None:

@@ -264,9 +264,7 @@ class HistoryBrowser(BaseScreen[None]):
 
     def on_text_selected(self) -> None:
         """Copy the text selected with the mouse in the preview."""
-        text = self.preview_pane.selected_text
-        if text:
-            self.copy_with_notice(text)
+        self.copy_selection_in(self.preview_pane)
 
     def action_copy(self) -> None:
         """Copy the selected conversation's id."""

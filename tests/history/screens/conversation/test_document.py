@@ -202,7 +202,7 @@ def test_no_escape_or_link_in_a_conversation_reaches_the_terminal():
     assert not {"\x1b", "\u202e"} & set("".join(line.text for line in lines))
     assert not any(segment.style and segment.style.link for line in lines for segment in line)
     frame = values.VisibleConversationLines(answer=HOSTILE)
-    assert "\x1b" not in view.ConversationView.text_to_copy.fget(SimpleNamespace(selected_text="", frame=frame))
+    assert "\x1b" not in view.ConversationView.text_to_copy.fget(SimpleNamespace(text_selection=None, frame=frame))
 
 
 @pytest.mark.shorten(rendering, MARKDOWN_CHARS=20, MARKDOWN_TOKENS=5)

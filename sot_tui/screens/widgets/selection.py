@@ -1,0 +1,14 @@
+"""Reads what the mouse has selected in a widget that uses Textual's own selection."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from textual.widget import Widget
+
+
+def read_selection(widget: Widget) -> str:
+    """Return the selected text, or "" if there is none."""
+    selected = widget.get_selection(widget.text_selection) if widget.text_selection else None
+    return selected[0] if selected else ""
