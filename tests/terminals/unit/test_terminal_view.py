@@ -73,7 +73,7 @@ async def open_terminal(monkeypatch):
 
 
 def mouse_at(x):
-    return SimpleNamespace(x=x, y=0, button=2, ctrl=False, meta=False, shift=False, stop=lambda: None)
+    return SimpleNamespace(x=x, y=0, time=0.0, button=2, ctrl=False, meta=False, shift=False, stop=lambda: None)
 
 
 async def test_watched_terminal_gets_no_input_and_cannot_copy(monkeypatch):
