@@ -1,8 +1,10 @@
 """Every way into a task's terminal tells the engine, which then leaves its agent running."""
 
 import pytest
+from textual.events import Key
 
-from sot_tui.engine.client import EnterTask
+from sot_tui.agents.sessions.session import Session
+from sot_tui.engine.client import EnterTask, KeyPress
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.screens.terminals.view import TerminalView
 from tests.support.screens.scenes import open_scene, press
@@ -17,3 +19,21 @@ async def test_engine_is_told_once_when_the_user_enters_a_task(way):
         await (press(opened, "enter") if way == "key" else opened.pilot.click(TerminalView))
         await opened.until(lambda: engine.commands_of_type(EnterTask))
         assert engine.commands_of_type(EnterTask) == [EnterTask("tax")]
+
+
+async def test_keys_typed_while_a_resting_agent_resumes_go_to_it_and_not_to_the_list():
+    async with open_scene({"tax": "o"}) as opened:
+        engine = opened.engine
+        running = engine.fleet
+        resting = running.rows["tax"]._replace(
+            phase="stopped", end_reason="it was stopped", last_session=Session("claude", "s")
+        )
+        engine.show(running._replace(rows={"tax": resting}))
+        await opened.until(lambda: opened.nav.selected_entry.agent.is_resting)
+        await press(opened, "enter")
+        await opened.until(lambda: engine.commands_of_type(EnterTask))
+        opened.app.post_message(Key("u", "u"))
+        await opened.pilot.pause()
+        engine.show(running)  # later than the reply
+        await opened.until(lambda: engine.viewers["tax"].typed or len(opened.app.screen_stack) > 1)
+        assert engine.viewers["tax"].typed == [KeyPress("u")]

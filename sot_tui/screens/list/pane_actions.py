@@ -6,6 +6,7 @@ import asyncio
 import os
 import shlex
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING
 
 from sot_tui.caller import tmux_jump
@@ -26,6 +27,10 @@ if TYPE_CHECKING:
     from sot_tui.screens.list.seen import SeenWorkTracker
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.terminals.pane import AgentPane
+
+_LIST_UPDATE_SECS = 5.0
+"""How long the list may take to show that a resumed agent runs."""
+_POLL_SECS = 0.02
 
 
 class PaneActions(ActionGroup):
@@ -95,19 +100,23 @@ class PaneActions(ActionGroup):
         return self.pane.is_entered and self.pane.view.display and self.pane.view.pan(direction)
 
     def _resume_and_enter(self, line: AgentListEntry, row: str) -> None:
-        """Enter a resting task's terminal, and again once its agent has resumed."""
+        """Show a resting task's terminal, and type in it once its agent has resumed."""
+        self.terminal.enter_terminal()
+        self._type_once_resumed(line, row)
+
+    @in_worker(OPENING)  # keys wait meanwhile, so that none that is meant for the agent acts on the list
+    async def _type_once_resumed(self, line: AgentListEntry, row: str) -> None:
         machine = self.dashboard.get_machine(line)
-
-        async def resume() -> None:
-            outcome = await machine.client.run_command(EnterTask(row))
-            if not outcome.succeeded:
-                machine.show_command_result(outcome)
-                return
-            if self.selection.identity == line.identity:
-                self.terminal.enter_terminal()
-
-        self.terminal.enter_terminal()  # at once, so that no key that is meant for the agent acts on the list
-        self._screen.start_worker(resume)
+        outcome = await machine.client.run_command(EnterTask(row))
+        if not outcome.succeeded:
+            machine.show_command_result(outcome)
+            return
+        # The reply can arrive before the list shows that the agent runs.
+        deadline = monotonic() + _LIST_UPDATE_SECS
+        while not self.selection.can_type_into_terminal() and monotonic() < deadline:  # noqa: ASYNC110
+            await asyncio.sleep(_POLL_SECS)
+        if self.selection.identity == line.identity:
+            self.terminal.enter_terminal()
 
     @in_worker("jump")
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
