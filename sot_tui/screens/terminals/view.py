@@ -11,6 +11,7 @@ from collections import deque
 from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
+from textual import work
 from textual.geometry import Offset, Region
 from textual.message import Message
 
@@ -230,8 +231,9 @@ class TerminalView(SelectableTerminalView):
     def resize_for_watching(self, size: tuple[int, int], owner: str, idle_secs: float | None) -> None:
         """Ask for the terminal to have `size`. If it keeps another, it is shown cropped."""
         if self._viewer is not None:
-            self.run_worker(self._resize_watched(self._viewer, size, owner, idle_secs), exit_on_error=False)
+            self._resize_watched(self._viewer, size, owner, idle_secs)
 
+    @work(exit_on_error=False)
     async def _resize_watched(
         self, viewer: TerminalViewer, size: tuple[int, int], owner: str, idle_secs: float | None
     ) -> None:
