@@ -113,10 +113,11 @@ class PaneActions(ActionGroup):
             return
         # The reply can arrive before the list shows that the agent runs.
         deadline = monotonic() + _LIST_UPDATE_SECS
-        while not self.selection.can_type_into_terminal() and monotonic() < deadline:  # noqa: ASYNC110
+        while self.selection.identity == line.identity:
+            if self.selection.can_type_into_terminal() or monotonic() >= deadline:
+                self.terminal.enter_terminal()
+                return
             await asyncio.sleep(_POLL_SECS)
-        if self.selection.identity == line.identity:
-            self.terminal.enter_terminal()
 
     @in_worker("jump")
     async def _jump_to_tmux_pane(self, line: AgentListEntry, session: Session) -> None:
