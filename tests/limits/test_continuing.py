@@ -11,6 +11,7 @@ import pytest
 from sot_tui.agents import conversations
 from sot_tui.agents.report import DONE, ERROR, REPORT, StatusReport
 from sot_tui.base import paths
+from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.engine.client import ChangeAccount, ContinueStoppedAgents, SendPromptResult
 from sot_tui.engine.limits import continuing
 from sot_tui.engine.limits.auto_continue import MAX_RETRIES, RECENT_SECS, AutoContinuer
@@ -22,6 +23,7 @@ from sot_tui.engine.prompts.worker import RESET_MARGIN_SECS
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.fleet.queue_file import UNDELIVERED
+from sot_tui.fleet.turns.values import AgentTurn, TurnState
 from sot_tui.fleet.values import Continuation, Fleet, RowSnapshot
 from tests.prompts.prompt_scene import API, ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
@@ -214,6 +216,16 @@ async def test_retry_choice_ends_with_the_finished_turn_unless_it_was_for_always
     engine.show(**agent)
     stored = await review(engine, ContinueRecord(always=always, retries=2))
     assert stored == (ContinueRecord(EPOCH, always=True) if always else None)
+
+
+async def test_retry_choice_outlasts_a_turn_that_finished_before_the_reopened_stop(engine):
+    """After a kill, the last recorded turn can be that one until the terminal has reported again."""
+    earlier_turn = AgentTurn(TurnState.FINISHED, TurnMark(1, EPOCH - 90))
+    engine.show(state=None)
+    engine.core.update_fleet(turns={engine.agent.id: earlier_turn})
+    await engine.records.save(engine.agent, ContinueRecord(handled_at=EPOCH, handled_turn=TurnMark(2, EPOCH - 30)))
+    await engine.records.reopen_stop(engine.agent)
+    assert await review(engine, await engine.records.find(engine.agent))
 
 
 async def test_retry_choice_does_not_carry_over_to_a_new_agent_in_the_terminal(engine):

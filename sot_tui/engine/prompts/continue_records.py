@@ -68,7 +68,8 @@ class ContinueRecords:
         """Have an agent's last stop dealt with again, if it turns out to be still stopped. This takes the lock."""
         async with self.lock:
             if record := await self.find(agent):
-                await self.save(agent, record._replace(handled_at=0.0, handled_turn=None))
+                # The turn stays on record. Otherwise one that finished before the stop would seem to end the retries.
+                await self.save(agent, record._replace(handled_at=0.0))
 
     async def forget_removed_agents(self, rows: RowManager) -> None:
         for key, record in (await self._load()).items():
