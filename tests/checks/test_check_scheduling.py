@@ -18,11 +18,11 @@ from sot_tui.engine.client import ReadCheckOutput, RunCheck
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.jobs.worker_process import WorkerDiedError
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.engine.sessions.session_watch import create_session_watcher
 from tests.checks.without_workers import (
     AFTER_TURN,
     CHECKING,
     FAILED,
+    INPUTS,
     MERGE,
     NEXT_TURN,
     NOT_RUN,
@@ -51,6 +51,32 @@ pytestmark = [pytest.mark.guard, pytest.mark.shorten(jobs, _MERGE_POLL_SECS=0.01
 async def test_finished_turn_is_checked_once_in_the_environment_of_its_agent(checks):
     assert [await checks.show(), await checks.tick(), await checks.finish(PASSED)] == [CHECKING, CHECKING, PASSED]
     assert [(run.environ, run.task["reuse_pass"]) for run in checks.runs] == [({"FROM": "the agent's start"}, True)]
+
+
+async def end_turn_before_its_log_is_read(checks, **log):
+    await checks.show()
+    await checks.finish(PASSED, inputs=INPUTS)
+    await checks.show(state=WORKING)
+    checks.unread_log = {"turn_started": FINISHED + 59, "finished": FINISHED + 60, **log}
+    await checks.show()
+
+
+async def test_result_is_kept_over_a_turn_for_mail_that_ends_before_its_log_is_read(checks):
+    await end_turn_before_its_log_is_read(checks, is_mail_turn=True)
+    assert (await checks.tick(), checks.saved.is_kept, len(checks.runs)) == (PASSED, True, 1)
+
+
+async def test_turn_that_ends_before_its_log_is_read_is_checked_once(checks):
+    await end_turn_before_its_log_is_read(checks)
+    await checks.show(**NEXT_TURN)
+    assert (checks.saved.turn_stamp, len(checks.runs)) == (FINISHED + 60, 2)
+
+
+@pytest.mark.shorten(service, _LOG_SECS=0.01)
+async def test_check_begins_although_the_scan_of_sessions_hangs(checks):
+    checks.rescan_and_wait = asyncio.Event().wait
+    await checks.show(state=WORKING)
+    assert await checks.show() is CHECKING
 
 
 @pytest.mark.parametrize(
@@ -177,7 +203,6 @@ async def test_service_fails_if_a_check_crashes(checks):
 
 async def test_stopping_the_service_ends_its_checks_and_trials(engine, checks):
     engine.core.provide(MessageFolderScanner, SimpleNamespace(first_scan_done=engine.terminals.checked))
-    engine.core.provide(create_session_watcher, SimpleNamespace(rescan_and_wait=settle))
     engine.show(checks={})
     trials = engine.core.get(base_trial.BaseTrials)
     trials.start("/src/shop", 0)

@@ -10,6 +10,7 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.checks import base_trial, jobs, lapses, service
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckStore
+from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.fleet.checks.check_file import read_checks
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.work.checks.values import CheckDetails, CheckInputs, CheckReport
@@ -32,6 +33,13 @@ class Checks:
         self.runs = []
         self.checks_turns = True
         self.inputs = INPUTS
+        self.unread_log = None
+        """Changes of the session that only the next scan of sessions will find."""
+
+    async def rescan_and_wait(self):
+        if self.unread_log:
+            self.publish(session=self.unread_log)
+            self.unread_log = None
 
     async def read_environment(self, _pid):
         return {}
@@ -52,9 +60,12 @@ class Checks:
     def saved(self):
         return read_checks(self.engine.core.home, os.environ).get(AGENT)
 
-    async def show(self, **changes):
+    def publish(self, **changes):
         before = self.engine.core.fleet
         self.engine.core.fleet = with_numbered_turns(make_fleet(**{"checks": before.checks} | changes), before)
+
+    async def show(self, **changes):
+        self.publish(**changes)
         return await self.tick()
 
     async def tick(self, secs=0):
@@ -88,9 +99,11 @@ def checks(engine, monkeypatch):
         return made.inputs
 
     made = Checks(engine)
+    engine.core.provide(create_session_watcher, made)
     monkeypatch.setattr(jobs, "WorkerLauncher", lambda *_: made)
     monkeypatch.setattr(base_trial, "WorkerLauncher", lambda *_: made)
     monkeypatch.setattr(service, "find_repository_without_git", lambda folder: REPOSITORY * ("shop" in folder))
     monkeypatch.setattr(service.approval, "checks_turns", lambda _: made.checks_turns)
     monkeypatch.setattr(lapses, "read_inputs_again", read_inputs)
+    monkeypatch.setattr(jobs, "read_inputs_again", read_inputs)
     return made

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -33,7 +33,7 @@ from sot_tui.fleet.checks.current import has_local_work, is_turn_unfinished
 from sot_tui.fleet.checks.morning import add_merge_order, read_cost
 from sot_tui.fleet.checks.turn_end import has_only_read_mail_since, read_turn_end
 from sot_tui.fleet.lifecycle.decide import decide_phase
-from sot_tui.fleet.lifecycle.facts import collect_facts
+from sot_tui.fleet.lifecycle.facts import collect_facts, has_readable_conversation
 from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
@@ -53,6 +53,8 @@ GONE_SECS = 60.0
 REQUEST_SECS = 86400.0
 """How long a request waits for an agent in its folder."""
 _LOOK_POLL_SECS = 0.05
+_LOG_SECS = 5.0
+"""How long a check waits for its agent's log to be read."""
 _START_SECS = 600.0
 """How long a request is kept for a new agent, although an outside or ended agent in its folder has taken it."""
 
@@ -233,6 +235,7 @@ class CheckService:
             places = self._places  # it is replaced if a project changes meanwhile
             places.update(await self._core.pool.run(partial(_read_places, unknown)))
         await self._replace_lapsed_results()
+        await self._read_logs_of_ended_turns()
         agents = self._list_agents()
         self._forget_what_is_gone(agents)
         checked_agents = choose_checked_agents(agents, records, self._clock.now())
@@ -253,6 +256,26 @@ class CheckService:
             if agent.id in records and records[agent.id].check.will_retry:
                 await self._tries.advance(agent)
         await self._save_and_publish()
+
+    async def _read_logs_of_ended_turns(self) -> None:
+        """Read the logs of the agents whose checks are about to begin.
+
+        A terminal can report the end of a short turn before the log's reader has seen that turn at all. The check would
+        then be about the turn before it, and the result that a turn for mail should keep would be dropped.
+        """
+        read: set[str] = set()
+        # Another turn may end during the scan.
+        while unread := {agent.id for agent in self._list_agents() if self._has_logged_turn_to_check(agent)} - read:
+            read |= unread
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._core.get(create_session_watcher).rescan_and_wait(), _LOG_SECS)
+
+    def _has_logged_turn_to_check(self, agent: AgentView) -> bool:
+        record = self._store.records.get(agent.id)
+        if record is None or record.check.state is not CheckState.AFTER_TURN or not has_readable_conversation(agent):
+            return False
+        now = self._clock.now()
+        return not is_turn_unfinished(agent, now) and self._decide_step(agent, now) is Step.CHECK
 
     def _take_over_records_of_folder(self, agent: AgentView) -> None:
         """Leave a shared folder with one record, which is this agent's. What the user asked for carries over."""
