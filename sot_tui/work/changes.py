@@ -18,7 +18,7 @@ from sot_tui.base.git.status import NO_BASE, ChangedFile, GitStatus, sum_changed
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import checkout, git, tree_edits
-from sot_tui.work.branches import landed, refs
+from sot_tui.work.branches import landed, patches, refs
 from sot_tui.work.earlier_changes import find_earlier_changes
 from sot_tui.work.left_out_files import has_files_to_commit
 from sot_tui.work.timed_process import BackgroundGitRead, GitReader
@@ -67,13 +67,15 @@ class GitSnapshot(NamedTuple):
     status_secs: float = 0.0
     """The output of `git status`, and how many seconds it took."""
     base_commit: str = ""
-    """The tip of the base branch, if it has commits that this checkout lacks."""
+    """The tip of the base branch, if it has commits that this checkout lacks, or has dropped some that it has."""
     has_landed: bool = False
     """Whether commits were made on the branch, and its base holds them all."""
     earlier_files: int = 0
     """How many uncommitted files are not in `files`, because they are as they were before the agent started."""
     is_stacked: bool = False
     """Whether the branch's history has a snapshot or dropped commits of another checkout."""
+    dropped: tuple[str, ...] = ()
+    """As in `BranchComparison`."""
     head_tree: str = ""
     """The tree of the checked-out commit. If nothing is uncommitted, `tree` holds that commit's id instead."""
     has_files_to_commit: bool = False
@@ -167,7 +169,9 @@ def read_git_snapshot(
         with tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True) as scratch:
             redirect_git_object_writes(reader, snapshot.work_tree, store or scratch)
             tree, omitted = _write_working_files_as_git_tree(reader, snapshot, f"{scratch}/index")
+            left_over = _list_files_left_by_dropped_commits(reader, snapshot, tree)
             files = diff_trees(reader, snapshot.fork, tree, omitted)
+            files = tuple(file for file in files if file.path not in left_over or file in omitted)
             uncommitted = [path for _, _, path in _parse_git_status(snapshot.status)]
             if snapshot.work_tree.git_folder == snapshot.work_tree.common:
                 snapshot = snapshot._replace(has_files_to_commit=has_files_to_commit(reader.folder, uncommitted))
@@ -244,6 +248,7 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         notes += (SQUASHED,)
     if comparison.reverted:
         notes += (f"reverted in {snapshot.base}",)
+    has_base_moved = bool(comparison.behind or comparison.dropped)
     return snapshot._replace(
         fork=comparison.fork,
         notes=notes,
@@ -251,8 +256,26 @@ def _compare_with_base_branch(reader: GitReader, snapshot: GitSnapshot) -> GitSn
         behind=comparison.behind,
         has_landed=bool(work_tree.base) and comparison.is_merged and _has_own_commit(reader, work_tree),
         is_stacked=comparison.has_borrowed,
-        base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if comparison.behind else "",
+        base_commit=(commit or reader.read_output_text("rev-parse", "--verify", ref)) if has_base_moved else "",
+        dropped=comparison.dropped,
     )
+
+
+def _list_files_left_by_dropped_commits(reader: GitReader, snapshot: GitSnapshot, tree: str) -> set[str]:
+    """Return the files that differ from the fork only because of dropped commits, and so will not land.
+
+    There are such files once a branch has merged its rewritten base: that merge takes nothing out.
+    """
+    if not snapshot.dropped or snapshot.dropped[-1] == snapshot.fork:
+        return set()
+    newest = snapshot.dropped[-1]
+    shared = reader.read_output_text("merge-base", newest, snapshot.fork)
+    if not shared:
+        return set()
+    ranges = [(shared, newest), (shared, snapshot.fork)]
+    by_dropped, by_base = patches.read_changed_paths(reader, ranges)
+    by_task = {path for file in diff_trees(reader, newest, tree) for path in (file.path, file.old_path)}
+    return by_dropped - by_base - by_task
 
 
 def _has_own_commit(reader: GitReader, work_tree: checkout.Checkout) -> bool:

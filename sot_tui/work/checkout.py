@@ -45,6 +45,8 @@ class Checkout(NamedTuple):
     """The refs on which the base, and the comparison with it, depend."""
     dropped: tuple[str, ...] = ()
     """As in `BaseBranch`. They are not its work."""
+    known_tips: frozenset[str] = frozenset()
+    """The commits at which the branches below it, and their remote copies, were when `dropped` was found."""
 
     def read_operation(self) -> str:
         """Return the git operation that is under way, such as "a rebase", or "". Raises OSError."""
@@ -58,6 +60,20 @@ def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
     """
     reader = reader or GitReader(folder)
     return add_base_branch_and_status_notes(locate_checkout(folder, reader), reader)
+
+
+def update_dropped_commits(checkout: Checkout, tip: str) -> Checkout:
+    """Return the checkout with `dropped` as it is now that a branch below it is at `tip`. Raises UnreadableError."""
+    if tip in checkout.known_tips or checkout.git_folder == checkout.common:
+        return checkout
+    finder = base_branch.BaseBranchFinder(GitReader(checkout.top), checkout.common)
+    base = finder.find_base(checkout.branch, checkout.head, base_branch.read_worktree_origin(checkout.git_folder))
+    return checkout._replace(dropped=base.dropped, known_tips=finder.list_consulted_tips() | {tip})
+
+
+def find_dropped_commits(checkout: Checkout, former_head: str) -> tuple[str, ...]:
+    """Return what `dropped` would be if the checkout were at a commit that it has had. Raises UnreadableError."""
+    return update_dropped_commits(checkout._replace(head=former_head, known_tips=frozenset()), former_head).dropped
 
 
 def locate_checkout(folder: str, reader: GitReader) -> Checkout:
@@ -97,6 +113,7 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         finder = base_branch.BaseBranchFinder(reader, common)
         base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder))
         related = tuple(sorted(finder.consulted_refs))
+        located = located._replace(known_tips=finder.list_consulted_tips())
     else:
         default = refs.find_default_branch(reader)
         if default in {"", branch}:

@@ -229,6 +229,11 @@ class _TrialMerger:
 
     def merge_checkouts(self, one: GitSnapshot, other: GitSnapshot) -> _TrialMergeConflicts:
         def find_conflicting_files(reader: GitReader) -> tuple[str, ...]:
+            if one.dropped or other.dropped:
+                # Their common history says nothing now, so one's own change is put on the other's start.
+                ours, theirs = map(self._write_checkout_as_git_tree, (one, other))
+                moved = tree_edits.merge_trees(reader, one.fork, other.fork, ours)
+                return _list_conflicts(reader, other.fork, moved.tree, theirs)
             base = reader.read_output_text("merge-base", one.work_tree.head, other.work_tree.head)
             if not base:
                 return ()

@@ -130,9 +130,8 @@ def _add_base_comparison_to_state(state: WorktreeState, dropped: tuple[str, ...]
     base = refs.read_branch_refs(reader, state.base)
     ahead = len(comparison.unmerged)
     if comparison.squashed:
-        ahead = int(
-            reader.read_output_text("rev-list", "--count", head, "--not", base.local_or_remote_ref, *base.remotes, "--")
-        )
+        not_own = (base.local_or_remote_ref, *base.remotes, *comparison.dropped[-1:])
+        ahead = int(reader.read_output_text("rev-list", "--count", head, "--not", *not_own, "--"))
     return state._replace(
         ahead=ahead,
         behind=comparison.behind,

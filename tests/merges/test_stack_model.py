@@ -2,10 +2,14 @@
 
 In the model a task owns its files, and its lines in one shared file. Landing it puts those on main as they are now,
 and changes nothing else there.
+
+The user commits on main too, and amends, rebases or resets it: at any step, after a plan, or at any stage of a landing.
+No line that they took out returns, and no commit is in main twice.
 """
 
 import random
 import subprocess
+from collections import Counter
 from dataclasses import dataclass, field
 
 import pytest
@@ -14,9 +18,11 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import checkout, new_worktree
 from sot_tui.work.branches import stacked
 from sot_tui.work.merges import landing, order, plan as plans, planning, uncommitted
-from sot_tui.work.merges.context import MergeContext, MergeFailureReason
+from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStage
 
 STEPS = {"commit": 6, "leave": 2, "amend": 2, "revert": 3, "drop": 2, "stack": 3, "catch_up": 3, "land": 6}
+REWRITES = ("amend_main", "rebase_main", "reset_main")
+USER_STEPS = {"commit_on_main": 5, **dict.fromkeys(REWRITES, 2)}
 
 
 @dataclass
@@ -31,6 +37,15 @@ class Task:
     is_dirty: bool = False
 
 
+@dataclass
+class MainState:
+    """A commit on the first-parent line of main, and what main held there."""
+
+    commit: str
+    on_main: dict
+    notes: dict
+
+
 class World:
     def __init__(self, project, seed):
         self.project = project
@@ -39,8 +54,15 @@ class World:
         self.tasks = []
         self.on_main = {}
         self.log = []
-        self.context = MergeContext(get_current_comm_home(), list, print, len)
+        self.context = MergeContext(get_current_comm_home(), list, self.count_down, len)
+        self.notes = {}
+        """The user's own files on main."""
+        self.states = []
+        self.countdown = None
+        """How many more stages of a landing begin before the user rewrites main."""
         project.save(project.work, {"shared": "top\n"})
+        self.remember_main()
+        self.commit_on_main(None)
 
     def git(self, task, *args):
         return self.project.git(*args, at=self.project.tree(task.name))
@@ -136,6 +158,73 @@ class World:
         task.before = []
         task.unlanded = 0
 
+    # -- the user, with git --------------------------------------------------------------------------------------------
+
+    def remember_main(self):
+        commit = self.project.tip("main")
+        if not self.states or self.states[-1].commit != commit:
+            self.states.append(MainState(commit, dict(self.on_main), dict(self.notes)))
+
+    def write_notes(self, *options):
+        self.project.write(self.project.work, self.notes)
+        self.project.git("add", "-A")
+        self.project.git("commit", "-q", "--allow-empty", *options)
+
+    def commit_on_main(self, _):
+        name = self.dice.choice(["notes", f"notes-{len(self.log)}"])
+        self.notes[name] = self.notes.get(name, "") + f"note {len(self.log)}\n"
+        self.write_notes("-m", f"Mine {len(self.log)}")
+        self.remember_main()
+
+    def amend_main(self, _):
+        """Take the user's newest line or file out, whatever the last commit is."""
+        if len(self.states) < 2 or not self.notes:
+            return
+        name, text = self.notes.popitem()
+        if len(text.splitlines()) > 1:
+            self.notes[name] = "".join(text.splitlines(True)[:-1])
+        (self.project.work / name).unlink()
+        self.write_notes("--amend", "--no-edit")
+        self.states.pop()
+        self.remember_main()
+
+    def rebase_main(self, _):
+        """Put a colleague's commit below the last ones, as `git pull --rebase` does."""
+        git = self.project.git
+        old = self.project.tip("main")
+        kept = self.dice.randrange(len(self.states))
+        name = f"notes-{len(self.log)}-pulled"
+        git("switch", "-q", "--detach", self.states[kept].commit)
+        self.project.save(self.project.work, {name: "pulled\n"})
+        pulled = self.project.tip("HEAD")
+        command = ["git", "rebase", "-q", pulled, "main"]
+        if subprocess.run(command, cwd=self.project.work, capture_output=True, check=False).returncode:
+            git("rebase", "--abort")
+        elif git("diff", "--name-only", old, "main").split() != [name]:  # it has lost what a merge commit did
+            git("reset", "-q", "--hard", old)
+        else:
+            self.notes[name] = "pulled\n"
+            del self.states[kept + 1 :]
+            self.remember_main()
+        git("switch", "-q", "main")
+
+    def reset_main(self, _):
+        """Throw away the last commits of the user's, or the last landings."""
+        del self.states[max(1, len(self.states) - self.dice.randint(1, 2)) :]
+        state = self.states[-1]
+        self.project.git("reset", "-q", "--hard", state.commit)
+        self.on_main = dict(state.on_main)
+        self.notes = dict(state.notes)
+
+    def count_down(self, stage):
+        if self.countdown == 0 and stage is not MergeStage.CLEANUP:
+            rewrite = self.dice.choice(REWRITES)
+            self.log.append(f"  {rewrite} at {stage}")
+            getattr(self, rewrite)(None)
+        self.countdown = self.countdown - 1 if self.countdown else None
+
+    # -- landing -------------------------------------------------------------------------------------------------------
+
     def land(self, task):
         """Land a task together with those below it. After a conflict, its agent catches up and it lands next time."""
         batch = [task]
@@ -143,6 +232,11 @@ class World:
         while batch[0].parent:
             batch.insert(0, batch[0].parent)
         self.log.append(f"  by {method}")
+        if self.dice.random() < 0.4:
+            self.countdown = self.dice.randrange(4)
+            self.log.append(f"  {[result.message for result in self.try_landing(batch, method)]}")
+            self.countdown = None
+            self.assert_main_matches_model()
         for attempt in range(2 * len(batch) + 1):
             results = self.try_landing(batch, method)
             self.assert_main_matches_model()
@@ -180,7 +274,9 @@ class World:
         options = plans.MergeOptions(method, clean=False, commit_message=f"Rest {self.count}")
         # A parent without work is still its follower's base.
         merges = [landing.MergeTask(plan._replace(target="main"), options, 99) for plan in ordered.values()]
-        results = dict(zip(ordered, landing.land_tasks(self.context, merges), strict=True))
+        self.count_down("the plan")
+        builds = self.dice.randint(1, 2)
+        results = dict(zip(ordered, landing.land_tasks(self.context, merges, builds), strict=True))
         for position, task in enumerate(batch):
             if task.is_dirty and not self.git(task, "status", "--porcelain"):
                 task.is_dirty = False
@@ -188,6 +284,7 @@ class World:
             if results[position].ok:
                 self.on_main[task.name] = task.own
                 task.unlanded = 0
+        self.remember_main()
         return [results[position] for position in range(len(batch))]
 
     def remove(self, task):
@@ -203,16 +300,24 @@ class World:
         shared = sorted(
             ["top", *(line for own in self.on_main.values() for line in own.get("shared", "").splitlines())]
         )
-        assert (files, lines) == (owned, shared), "\n".join(self.log)
+        assert (files, lines) == (owned, shared)
+        assert {path.name: path.read_text() for path in self.project.work.glob("notes*")} == self.notes
+        subjects = Counter(self.project.git("log", "--format=%s", "main").splitlines())
+        assert [subject for subject, count in subjects.items() if count > 1 and subject.startswith("Mine")] == []
 
 
 @pytest.mark.disk
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(2, 200))])
 def test_main_has_exactly_the_work_of_tasks_that_rewrite_their_history_and_land(project, seed):
     world = World(project, seed)
-    for step in world.dice.choices(list(STEPS), list(STEPS.values()), k=40):
-        world.run(step)
-    for task in list(world.tasks):
-        if task in world.tasks:
-            world.land(task)
+    steps = STEPS | USER_STEPS
+    try:
+        for step in world.dice.choices(list(steps), list(steps.values()), k=50):
+            world.run(step)
+        for task in list(world.tasks):
+            if task in world.tasks:
+                world.land(task)
+    except Exception as error:
+        error.add_note("\n".join(world.log))
+        raise
     assert "sot-tui@localhost" not in project.git("log", "--format=%ae", "main")

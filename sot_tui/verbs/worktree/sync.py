@@ -16,7 +16,10 @@ from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
-from sot_tui.work import git, worktree_state
+from sot_tui.work import checkout, git, worktree_state
+from sot_tui.work.branches import landed
+from sot_tui.work.conflicts import rebasing
+from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from sot_tui.work.worktrees import WorktreeState
@@ -29,6 +32,7 @@ Examples:
 Usage: sot-tui worktree-sync [--merge]
 
 --merge refuses to run with uncommitted changes or during a merge or rebase. If there are conflicts, it is undone.
+If the base no longer has commits that the worktree is built on, it names the rebase to run instead.
 """
 _PREFIX = "sot-tui worktree-sync:"
 _REGISTRY_UNREADABLE = "FAILED: the registry could not be read; nobody was reminded"
@@ -115,6 +119,9 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     reason = _find_merge_blocker(state)
     if reason:
         return report_failure(f"{_PREFIX} {reason}; nothing was merged")
+    rebase = _find_needed_rebase(tree.path)
+    if rebase:
+        return report_failure(f"{_PREFIX} nothing was merged: {rebase.advice}")
     if not state.behind:
         print_result(f"{tree.branch} is up to date with {state.base}")
         return ExitCode.OK
@@ -153,6 +160,17 @@ def _find_merge_blocker(state: WorktreeState) -> str:
     if state.operation:
         return f"{state.operation} is in progress here"
     return "there are uncommitted changes" if state.changes.changed else ""
+
+
+def _find_needed_rebase(path: str) -> rebasing.NeededRebase | None:
+    """Return the rebase that the worktree needs in place of a merge, which would keep what its base has dropped."""
+    work_tree = checkout.find_checkout(path)
+    if not work_tree.dropped:
+        return None
+    comparison = landed.compare_commit_with_target_branch(
+        GitReader(path), work_tree.base, work_tree.head, work_tree.branch, dropped=work_tree.dropped
+    )
+    return rebasing.plan_rebase(work_tree, comparison.dropped)
 
 
 def _is_merge_in_progress(path: str) -> bool:

@@ -28,6 +28,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import worktrees
 from sot_tui.work.branches import landed, refs, stacked
+from sot_tui.work.branches.dropped import DroppedCommitFinder
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -51,7 +52,7 @@ class BaseBranch(NamedTuple):
     deleted: str = ""
     """The earlier base that this one replaces because it no longer exists."""
     dropped: tuple[str, ...] = ()
-    """The commits that the worktree has from the tasks below it, and that those have dropped since."""
+    """The commits that the worktree has from the branches below it, and that those have dropped since."""
 
 
 def is_long_lived(branch: str) -> bool:
@@ -110,29 +111,45 @@ class BaseBranchFinder:
         self._branches: dict[str, refs.BranchRefs] = {}
 
     def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
-        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached.
-
-        Every short-lived branch below it is then searched for commits that it has dropped, and that this worktree still
-        has.
-        """
+        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
         base = self._find_base_recursively(branch, head, origin, frozenset())
         if not head:
-            return base._replace(dropped=())
-        dropped = list[str]()
-        seen = {branch, ""}
-        origins = [origin or worktrees.WorktreeOrigin(base.name, "")]
-        for below in origins:  # it grows by the origin of each task that is found
-            dropped += below.dropped
-            for name in [name for name in (below.base, *below.fallbacks, below.builds_on) if name not in seen]:
-                seen.add(name)
-                parent = self._read_branch_refs_cached(name)
-                if parent.commit and self._is_short_lived_branch(parent):
-                    start = below.start if name == below.base else ""
-                    dropped += stacked.list_dropped_commits(self._reader, parent, branch, head, start)
-                    parent_origin = self._read_branch_worktree_origin(parent)
-                    if parent_origin:
-                        origins.append(parent_origin)
+            return base
+        origin = origin or worktrees.WorktreeOrigin(base.name, "")
+        dropped = self._list_dropped_commits(branch, head, origin, base.name, {branch})
         return base._replace(dropped=tuple(dict.fromkeys(dropped)))
+
+    def list_consulted_tips(self) -> frozenset[str]:
+        """Return the commits at which the answers so far have seen the branches and their remote copies."""
+        return frozenset(tip for branch in self._branches.values() for tip in (branch.commit, *branch.remotes.values()))
+
+    def _list_dropped_commits(
+        self, branch: str, head: str, origin: WorktreeOrigin, base: str, visited: set[str]
+    ) -> list[str]:
+        """List the commits in the history of `head` that any branch below it has dropped, down to the final target.
+
+        `base` is the branch's present base, which its origin may not name. `visited` gains each task that is searched.
+        """
+        finder = DroppedCommitFinder(self._reader, branch, head, origin.start)
+        dropped = list(origin.dropped)
+        nearer = list[str]()
+        searched = {branch}
+        for name in filter(None, (origin.builds_on, origin.base, *origin.fallbacks, base)):
+            parent = self._read_branch_refs_following_rename(name)
+            if not parent.commit or parent.name in searched:
+                continue
+            searched.add(parent.name)
+            dropped += finder.find(parent, nearer, began_on_it=name == origin.base)
+            if not self._is_short_lived_branch(parent):
+                continue
+            nearer.append(parent.commit)
+            if parent.name not in visited:
+                visited.add(parent.name)
+                parent_origin = self._read_branch_worktree_origin(parent)
+                parent_origin = parent_origin or worktrees.WorktreeOrigin("", "", origin.fallbacks)
+                below = self._list_dropped_commits(parent.name, parent.commit, parent_origin, "", visited)
+                dropped += refs.select_ancestors(self._reader, below, head)
+        return dropped
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""

@@ -74,6 +74,8 @@ class BranchComparison(NamedTuple):
     """The branch has another branch's snapshot, or its dropped or squashed commits, which must not land with it."""
     snapshots: tuple[tuple[str, str], ...] = ()
     """Other branches' snapshots among `unmerged`, each with its owner."""
+    dropped: tuple[str, ...] = ()
+    """The commits that are left out of `unmerged` because a branch below has dropped them, oldest first."""
 
     @property
     def is_merged(self) -> bool:
@@ -117,7 +119,11 @@ def compare_commit_with_target_branch(
         # The target and its remote copies may have diverged. Work that is in any of them counts as merged.
         heads = _drop_ancestors(reader, heads)
     comparison = _compare_by_ancestry(reader, tip, local, heads)
-    if not comparison.fork:
+    if dropped and (not comparison.fork or _has_dropped_commit(reader, comparison.from_remote, local, dropped)):
+        # The user has amended the first commit, or one that is pushed. The remote copy would bring that one back.
+        heads = [local]
+        comparison = _compare_by_ancestry(reader, tip, local, heads)
+    if not comparison.fork and not dropped:
         return comparison
     unmerged = comparison.unmerged
 
@@ -145,7 +151,8 @@ def compare_commit_with_target_branch(
 
     # Commits that the parent has dropped are not the branch's work either.
     inherited = [commit for commit in comparison.unmerged if commit in dropped]
-    if inherited and _can_leave_out_alone(reader, inherited, [*heads, *squashed]):
+    inherited = _select_commits_to_leave_out(reader, inherited, [*heads, *squashed])
+    if inherited:
         squashed += _drop_ancestors(reader, inherited)
         held = [*squashed, comparison.stacked_on] if comparison.stacked_on else squashed
         comparison = _leave_out_commits(reader, comparison, tip, heads, held)
@@ -161,6 +168,7 @@ def compare_commit_with_target_branch(
         squashed=tuple(dict.fromkeys(squashed)),
         reverted=reverted,
         has_borrowed=began_on_landed_work or has_foreign_commit,
+        dropped=tuple(commit for commit in left_out if commit in dropped),
         snapshots=tuple(
             (commit, owner) for commit, owner in foreign_snapshots.items() if commit in comparison.unmerged
         ),
@@ -183,14 +191,25 @@ def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:
     return False if is_reflog_complete else None
 
 
-def _can_leave_out_alone(reader: GitReader, commits: list[str], held: list[str]) -> bool:
-    """Return whether every other ancestor of `commits` is in the history of the commits `held`.
+def _has_dropped_commit(reader: GitReader, from_remote: str, local: str, dropped: Collection[str]) -> bool:
+    """Return whether the local target has dropped any of the commits that the branch has from its remote copy."""
+    return bool(from_remote) and not set(dropped).isdisjoint(_list_commit_ids_in_range(reader, from_remote, [local]))
+
+
+def _select_commits_to_leave_out(reader: GitReader, commits: list[str], held: list[str]) -> list[str]:
+    """Return those of `commits` whose other ancestors are all in the history of the commits `held`, oldest first.
 
     Leaving a commit out of a comparison leaves out its ancestors too. An ancestor that the target lacks would then
     wrongly count as merged.
     """
-    lacking = reader.read_output_text("rev-list", *commits, "--not", *held, "--").split()
-    return set(lacking) <= set(commits)
+    if not commits:
+        return []
+    listing = reader.read_output_text("rev-list", "--topo-order", "--reverse", "--parents", *commits, "--not", *held)
+    needed = set[str]()
+    for commit, *parents in map(str.split, listing.splitlines()):
+        if commit not in commits or needed.intersection(parents):
+            needed.add(commit)
+    return [commit for commit in commits if commit not in needed]
 
 
 def _began_on_landed_work(reader: GitReader, branch: str, left_out: list[str], landed: Collection[str]) -> bool:
@@ -240,7 +259,7 @@ def _leave_out_commits(
 def _find_reverted_commits_of_branch(reader: GitReader, branch: str, fork: str, heads: list[str]) -> tuple[str, ...]:
     """Return the commits that were made on `branch` and merged, and that one of the target's `heads` has reverted."""
     has_target_moved_on = heads != [fork]
-    if not branch or not has_target_moved_on:
+    if not (branch and fork and has_target_moved_on):
         return ()
     reverted = list[str]()
     with suppress(UnreadableError):  # a partial clone may lack the contents

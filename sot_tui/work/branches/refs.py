@@ -181,3 +181,12 @@ def find_present_name(reader: GitReader, name: str) -> str:
 def is_ancestor(reader: GitReader, commit: str, descendant: str) -> bool:
     # `rev-list` prints nothing if `descendant` already contains `commit`.
     return commit == descendant or not reader.read_output_text("rev-list", "-n1", commit, "--not", descendant, "--")
+
+
+def select_ancestors(reader: GitReader, commits: Sequence[str], descendant: str) -> list[str]:
+    """Return those of `commits` that are in the history of `descendant`."""
+    if not commits:
+        return []
+    revisions = "\n".join((*commits, f"^{descendant}")).encode()
+    others = set(reader.read_output_bytes("rev-list", "--ignore-missing", "--stdin", stdin=revisions).decode().split())
+    return [commit for commit in commits if commit not in others]

@@ -106,25 +106,6 @@ def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str
     ]
 
 
-def list_dropped_commits(reader: GitReader, parent: refs.BranchRefs, branch: str, head: str, start: str) -> list[str]:
-    """List the commits that `branch` has from its parent, and that the parent has dropped, amended or rebased since.
-
-    `start` is where the branch began. It stands in for the parent's reflog once that has expired.
-    """
-    reflog = refs.read_reflog(reader, refs.HEADS + parent.name)
-    is_complete = bool(reflog) and reflog[-1].action.startswith("branch: Created")
-    tips = {entry.commit for entry in reflog}
-    if start and not is_complete:
-        tips.add(start)
-    former = "\n".join((*tips, f"^{parent.commit}")).encode()
-    gone = reader.read_output_bytes("rev-list", "--ignore-missing", "--stdin", stdin=former).decode().split()
-    inherited = set(reader.read_output_text("rev-list", head, "--not", parent.commit, "--").split() if gone else ())
-    shared = [commit for commit in gone if commit in inherited]
-    # The parent has had the branch's own commits if a merge into it was undone.
-    own = refs.select_commits_made_on_branch(reader, branch, shared) or ()
-    return [commit for commit in shared if commit not in own]
-
-
 def record_landings(folder: str, results: Mapping[str, str]) -> None:
     """Record the commit that stands in for each key. A record has no effect on a branch that lacks that commit."""
     if results:

@@ -151,7 +151,8 @@ class MergeCommitBuilder:
     def _merge_branch(self, *args: str, use_prediction: bool = True) -> None:
         if use_prediction and self._plan.result.differs_from_git and self._plan.result.tree:
             # `ours` makes git record the merge without merging any file. The files come from the prediction.
-            self._run_git_merge(*args, "--no-commit", "--strategy=ours")
+            # The two have no commit in common if the user has amended the project's first one.
+            self._run_git_merge(*args, "--no-commit", "--strategy=ours", "--allow-unrelated-histories")
             self._stage_predicted_tree()
         else:
             self._run_git_merge(*args)

@@ -7,6 +7,7 @@ import re
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.branches import landed, refs
+from sot_tui.work.merges import dry_run
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
@@ -42,6 +43,10 @@ class CommitsToMerge(NamedTuple):
     has_borrowed: bool = False
     """`has_borrowed` and `snapshots` are as in `BranchComparison`."""
     snapshots: tuple[tuple[str, str], ...] = ()
+    dropped: tuple[OwnCommit, ...] = ()
+    """The commits that the branch is built on, and that the target or a task below has dropped since."""
+    boundary: str = ""
+    """If there are `earlier_tips`, a commit whose history has all of the branch but its own work."""
 
     @property
     def has_merges(self) -> bool:
@@ -107,6 +112,8 @@ def select_commits_to_merge(
         stacked_on=comparison.stacked_on,
         has_borrowed=comparison.has_borrowed,
         snapshots=comparison.snapshots,
+        dropped=_read_own_commits(work_tree.top, comparison.dropped),
+        boundary=dry_run.find_boundary(work_tree.top, start, tip, earlier) if earlier else "",
     )
 
 

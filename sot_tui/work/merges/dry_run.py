@@ -74,6 +74,12 @@ def commit_tree(folder: str, tree: str, *parents: str) -> str:
     return git.read_output(folder, *args, extra_env=git.PLACEHOLDER_IDENTITY)
 
 
+def find_boundary(folder: str, onto: str, tip: str, earlier: Sequence[str]) -> str:
+    """Return a commit whose history has all of `tip` but its own work, as `git rebase --onto` needs one."""
+    bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split()
+    return bases[0] if len(bases) == 1 else commit_tree(folder, onto, *bases)
+
+
 def _combine_bases(reader: GitReader, bases: Sequence[str], onto: str) -> str:
     """Merge the newest commits of the branch that count as merged. Of a conflict, the side that `onto` has is taken.
 

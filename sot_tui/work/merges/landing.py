@@ -288,7 +288,10 @@ class _Landing:
     def _choose_start(self, old: str) -> str:
         """Return the target's commit or its upstream's, or a newer one of a remote copy that a task is built on."""
         first = self._first
-        if first.for_request:  # a commit that the target has gained since the plan must not be published
+        if first.for_request:  # a commit that the target has gained or lost since the plan must not be published
+            if first.onto != first.upstream.commit and not git.is_known_ancestor(first.checkout, first.onto, old):
+                message = f"{first.target} has been rewritten since you looked. Look again"
+                raise MergeStoppedError(MergeFailureReason.TARGET_MOVED, message)
             return first.onto
         upstream = first.upstream.commit
         is_behind = first.upstream.is_newer and git.is_known_ancestor(first.checkout, old, upstream)

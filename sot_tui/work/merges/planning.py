@@ -112,6 +112,8 @@ def _plan_with_upstream(
     upstream = NO_UPSTREAM
     if fetcher and work_tree.base != work_tree.branch:
         upstream = fetcher.fetch(work_tree.top, work_tree.base, for_request=for_request)
+    if upstream.commit:  # the fetch may have found a forced push
+        work_tree = checkout.update_dropped_commits(work_tree, upstream.commit)
     onto = upstream.commit if upstream.is_newer else ""
     plan = plan_merge_of_committed_work(work_tree, all_occupants, onto, for_request=for_request)
     plan = plan._replace(upstream=upstream)
@@ -259,6 +261,7 @@ def plan_merge_of_committed_work(
     if not target_tip:
         raise RefusedError(f"There is no branch {target}")
     onto = onto or target_tip
+    work_tree = checkout.update_dropped_commits(work_tree, target_tip)  # it may have been rewritten since the plan
     commits = select_commits_to_merge(work_tree, onto, is_current=onto == target_tip, replaced=replaced)
     if not commits.fork:
         hint = " in this shallow clone. Run git fetch --unshallow" if "shallow" in work_tree.notes else ""

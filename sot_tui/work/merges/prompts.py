@@ -30,14 +30,9 @@ _CHANGELOG_REQUEST = " Keep all entries of the changelog, and put none of yours 
 def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method: str) -> str:
     files = list(dict.fromkeys((*files, *plan.result.changelogs))) if files else files  # git stops at those too
     listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
-    if plan.conflicts_with_dropped_work:
-        boundary = plan.commits.earlier_tips[-1]
-        command = f"git rebase --onto {shlex.quote(plan.target)} {boundary}"
-        request = f"Please commit your work, run `{command}`, resolve the conflicts, and finish the rebase. "
-        request += _describe_boundary(boundary)
-        return (
-            f"Your branch {plan.source.branch} builds on work that has changed or was dropped since{listing}{request}"
-        )
+    # A merge of the target would keep the dropped commits in the agent's files, and add their conflicts to its own.
+    if plan.commits.boundary and (plan.commits.dropped or plan.conflicts_with_dropped_work):
+        return build_leave_dropped_work_prompt(plan.source.branch, plan.target, plan.commits.boundary, files)
     request = _build_catch_up_request(plan.target, method, has_uncommitted=bool(plan.uncommitted_files))
     if plan.upstream.is_newer:  # the target catches up only if another task lands
         command = shlex.join(("git", REBASE if method == REBASE else "merge", plan.upstream.name))
@@ -45,6 +40,20 @@ def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method
     if any(map(is_changelog, (*files, *plan.result.changelogs))):
         request += _CHANGELOG_REQUEST
     return f"Your branch {plan.source.branch} conflicts with {plan.target}{listing}{request}"
+
+
+def build_leave_dropped_work_prompt(branch: str, target: str, boundary: str, files: Sequence[str] = ()) -> str:
+    """Return the prompt that puts only a branch's own commits on its target. `files` are those that will conflict."""
+    listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
+    return (
+        f"Your branch {branch} builds on work that has changed or was dropped since{listing}"
+        f"Please commit your work, run `{format_rebase_command(target, boundary)}`, resolve any conflicts, and finish "
+        f"the rebase. {_describe_boundary(boundary)} Do not bring back what {target} no longer has."
+    )
+
+
+def format_rebase_command(onto: str, boundary: str) -> str:
+    return f"git rebase --onto {shlex.quote(onto)} {boundary}"
 
 
 def build_follow_prompt(branch: str, method: str, problem: str, *, has_changelog: bool) -> str:
@@ -74,8 +83,8 @@ def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str
     return (
         f"Your branch {branch} builds on work that I have rejected. Without that work, your own change does not "
         f"apply to:\n{_format_file_list(files)}\n\n"
-        f"Please commit your work, run `git rebase --onto {onto} {boundary}`, resolve the conflicts, and finish the "
-        f"rebase. {onto} is your new base, without the rejected work. {_describe_boundary(boundary)} "
+        f"Please commit your work, run `{format_rebase_command(onto, boundary)}`, resolve the conflicts, and finish "
+        f"the rebase. {onto} is your new base, without the rejected work. {_describe_boundary(boundary)} "
         "Keep your own change working, and do not bring the rejected work back. "
         "If your task makes no sense without it, say so instead."
     )
@@ -84,7 +93,7 @@ def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str
 def build_rebase_prompt(branch: str, base: str, onto: str, boundary: str, files: Sequence[str]) -> str:
     """Return the prompt for a task that is to follow `base`, whose work is `onto`, and conflicts with that."""
     request = (
-        f"It is to land on top of that work. Please commit your work, run `git rebase --onto {onto} {boundary}`, "
+        f"It is to land on top of that work. Please commit your work, run `{format_rebase_command(onto, boundary)}`, "
         f"resolve the conflicts so that both changes keep working, and finish the rebase. {onto} holds the work of "
         f"{base}. {_describe_boundary(boundary)} Do not change {base} itself."
     )

@@ -241,6 +241,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
             PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
         )
     details.append(PlanFact("Left out", "; ".join(plan.stray_work)))
+    details.append(PlanFact("Left out", _describe_dropped_commits(plan)))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [
@@ -362,11 +363,19 @@ def _describe_home(plan: MergePlan) -> str:
     )
 
 
+def _describe_dropped_commits(plan: MergePlan) -> str:
+    subjects = [commit.subject for commit in plan.commits.dropped]
+    if not subjects:
+        return ""
+    listed = join_names_with_limit(subjects, 3, "; ")
+    return f"{pluralize(len(subjects), 'commit')} that {plan.target} no longer has: {listed}"
+
+
 def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:
     """Say how the merge leaves out commits that the branch only started from ("borrowed" commits), or return ""."""
     if plan.choose_method(options) != options.method:
         return "It is squashed, to leave out the commits that it only started from"
-    if plan.commits.has_borrowed and options.method == MERGE:
+    if plan.commits.has_borrowed and options.method == MERGE and not plan.commits.dropped:
         return "Only its own commits are copied"
     return ""
 

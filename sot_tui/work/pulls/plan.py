@@ -15,6 +15,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
 from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
 from sot_tui.work.branches.stray_work import list_stray_work
+from sot_tui.work.conflicts import rebasing
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.decisions.guard import read_clearance, read_rejection
 from sot_tui.work.merges import plan as merge_plans, planning
@@ -309,12 +310,15 @@ def _complete_plan_from_github_reply(
     # Choose the step.
     fetch = f"git fetch {plan.project_remote or push.hide_credentials(layout.project_url)} {shlex.quote(base)}"
     if existing:
-        return _plan_for_open_pull_request(plan, existing, push_plan, fetch, allows_auto_merge=reply.allows_auto_merge)
+        plan = _plan_for_open_pull_request(plan, existing, push_plan, fetch, allows_auto_merge=reply.allows_auto_merge)
+        return _block_dropped_commits(plan)
     if pull and pull.state == MERGED:
         follow_up = _plan_for_branch_changed_after_merge(plan, pull, base_tip, fetch)
         if follow_up:
             return follow_up
-    return _block_unsafe_push(plan, push_plan) if own else _block_plan_for_empty_branch(plan)
+    if all(commit.id in checkout.dropped for commit in own):
+        return _block_plan_for_empty_branch(plan)
+    return _block_dropped_commits(_block_unsafe_push(plan, push_plan))
 
 
 def _find_free_branch_name(branch: str, remote_refs: Iterable[str]) -> str:
@@ -332,6 +336,18 @@ def _block_plan_for_empty_branch(plan: PullRequestPlan) -> PullRequestPlan:
             fix_prompt=f"Please commit your work on {branch}, so that a pull request can be opened.",
         )
     return plan._replace(blocker="There is nothing to open a pull request for")
+
+
+def _block_dropped_commits(plan: PullRequestPlan) -> PullRequestPlan:
+    """Return `plan`, blocked if the pull request would bring back commits that a branch below has dropped.
+
+    The branch itself is pushed, so only a rebase of it can leave them out.
+    """
+    checkout = plan.checkout
+    rebase = rebasing.plan_rebase(checkout, [commit.id for commit in plan.commits if commit.id in checkout.dropped])
+    if rebase is None:
+        return plan
+    return plan._replace(blocker=rebase.advice, fix_prompt=rebase.prompt)
 
 
 def _block_unsafe_push(plan: PullRequestPlan, push_plan: push.PushPlan) -> PullRequestPlan:

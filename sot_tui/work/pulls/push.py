@@ -11,7 +11,7 @@ import re
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, project, timed_process, worktrees
+from sot_tui.work import checkout as checkouts, git, project, timed_process, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.pulls import matching
 from sot_tui.work.pulls.shared_branch import describe_others_work
@@ -194,6 +194,8 @@ def is_name_of_other_work(checkout: Checkout, plan: PushPlan, base_tip: str) -> 
 def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> bool:
     """Return whether a force push would overwrite only commits that were originally made on this local branch.
 
+    Commits that its base has dropped may go too.
+
     The local branch must also have contained `remote_tip` at some point. Commits are matched by author time and
     subject, which a rebase keeps. The author's name is not used, since it proves nothing.
     """
@@ -203,7 +205,8 @@ def _is_force_push_safe(checkout: Checkout, remote_tip: str, base_tip: str) -> b
         return False
     reflog = [*refs.read_reflog(reader, refs.HEADS + checkout.branch), *refs.read_reflog(reader, "HEAD")]
     own = {entry.identity for entry in reflog if _CREATES_COMMIT.match(entry.action)}
-    kept = [f"^{commit}" for commit in (checkout.head, base_tip, *filter(None, [checkout.base_ref]))]
+    dropped = checkouts.find_dropped_commits(checkout, remote_tip)
+    kept = [f"^{commit}" for commit in (checkout.head, base_tip, *filter(None, [checkout.base_ref]), *dropped)]
     lost = git.read_output(
         top, "rev-list", "--format=>%at%f", "--stdin", stdin_data=os.fsencode("\n".join([remote_tip, *kept]))
     )
