@@ -8,6 +8,7 @@ No line that they took out returns, and no commit is in main twice.
 """
 
 import random
+import re
 import subprocess
 from collections import Counter
 from dataclasses import dataclass, field
@@ -244,7 +245,8 @@ class World:
             if failed is None:
                 break
             self.log.append(f"  {failed[0].name}: {failed[1].message}")
-            assert failed[1].failure is MergeFailureReason.CONFLICT or "Merge or squash" in failed[1].message
+            is_expected = any(words in failed[1].message for words in ("Merge or squash", "Between its own commits"))
+            assert is_expected or failed[1].failure is MergeFailureReason.CONFLICT
             assert attempt < 2 * len(batch)
             self.resolve(*failed)
             method = plans.MERGE if method == plans.REBASE else method
@@ -253,7 +255,7 @@ class World:
             self.remove(batch[0])
 
     def resolve(self, task, result):
-        if "rebase --onto" not in result.fix_prompt:
+        if "was dropped since" not in result.fix_prompt:
             self.catch_up(task, "main")
             return
         tree = self.project.tree(task.name)
@@ -303,7 +305,8 @@ class World:
         assert (files, lines) == (owned, shared)
         assert {path.name: path.read_text() for path in self.project.work.glob("notes*")} == self.notes
         subjects = Counter(self.project.git("log", "--format=%s", "main").splitlines())
-        assert [subject for subject, count in subjects.items() if count > 1 and subject.startswith("Mine")] == []
+        doubled = [subject for subject, count in subjects.items() if count > 1]
+        assert [subject for subject in doubled if re.fullmatch(r"(?:Mine|Write notes)\S* ?\d*", subject)] == []
 
 
 @pytest.mark.disk

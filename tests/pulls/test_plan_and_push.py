@@ -231,3 +231,22 @@ def test_shallow_clone_downloads_only_the_branch_that_it_needs(work):
     assert push.download_missing_commits(f"{work.parent}/shallow", str(work.top), refs, ["refs/heads/wt/a"]) == {
         tips[0]
     }
+
+
+def test_commit_that_main_has_dropped_is_not_published_and_a_rebase_replaces_it_only_with_a_lease(hub, work):
+    work.sh("git switch -q main; save keys live; git worktree add -q -b wt/b ../b")
+    work.sh("save tax 1; git push -q origin wt/b", at="b")
+    hub.nodes = [node(work.sh("git rev-parse wt/b"), headRefName="wt/b")]
+    work.sh("git reset -q --hard HEAD~")
+
+    def plan():
+        return plans.plan_pull_request(hub.home, str(work.parent / "b"), ())
+
+    blocked = plan()
+    assert "built on 1 commit that main no longer has: Write live to keys" in blocked.blocker
+    command = blocked.blocker.split("`")[1]
+    assert command in blocked.fix_prompt
+    work.sh(command, at="b")
+    rebased = plan()
+    assert (rebased.step, rebased.blocker) == (Step.FORCE_UPDATE, "")
+    assert [commit.subject for commit in rebased.commits] == ["Write 1 to tax"]

@@ -43,6 +43,16 @@ def test_two_nights_land_here_and_a_landing_can_be_undone(pair):
     assert "already started as shop/touch-three@atlas" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
 
 
+def test_commit_that_was_amended_here_does_not_return_with_a_task_from_the_server(pair):
+    pair.commit("keys")
+    pair.finish_night("one")
+    git(pair.project, "mv", "keys", "rates")
+    git(pair.project, "commit", "--amend", "--no-edit")
+    assert "Landed 1 task from atlas on main" in pair.merge("--passed")
+    assert pair.list_files() == {"one", "rates"}
+    assert count_commits_with(pair, "keys") == 0
+
+
 @pytest.mark.guard
 def test_offer_moves_and_removes_nothing_until_it_is_fetched(pair):
     pair.finish_night("one")

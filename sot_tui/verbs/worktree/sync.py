@@ -17,9 +17,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.work import checkout, git, worktree_state
-from sot_tui.work.branches import landed
 from sot_tui.work.conflicts import rebasing
-from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from sot_tui.work.worktrees import WorktreeState
@@ -119,8 +117,8 @@ def _merge_base_branch(home: CommHome) -> ExitCode:
     reason = _find_merge_blocker(state)
     if reason:
         return report_failure(f"{_PREFIX} {reason}; nothing was merged")
-    rebase = _find_needed_rebase(tree.path)
-    if rebase:
+    rebase = rebasing.find_needed_rebase(checkout.find_checkout(tree.path))
+    if rebase:  # a merge would keep what the base has dropped
         return report_failure(f"{_PREFIX} nothing was merged: {rebase.advice}")
     if not state.behind:
         print_result(f"{tree.branch} is up to date with {state.base}")
@@ -160,17 +158,6 @@ def _find_merge_blocker(state: WorktreeState) -> str:
     if state.operation:
         return f"{state.operation} is in progress here"
     return "there are uncommitted changes" if state.changes.changed else ""
-
-
-def _find_needed_rebase(path: str) -> rebasing.NeededRebase | None:
-    """Return the rebase that the worktree needs in place of a merge, which would keep what its base has dropped."""
-    work_tree = checkout.find_checkout(path)
-    if not work_tree.dropped:
-        return None
-    comparison = landed.compare_commit_with_target_branch(
-        GitReader(path), work_tree.base, work_tree.head, work_tree.branch, dropped=work_tree.dropped
-    )
-    return rebasing.plan_rebase(work_tree, comparison.dropped)
 
 
 def _is_merge_in_progress(path: str) -> bool:

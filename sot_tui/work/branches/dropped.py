@@ -19,6 +19,7 @@ import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work.branches import refs, stacked
+from sot_tui.work.branches.landed import MAX_COMPARED_COMMITS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -66,11 +67,15 @@ class DroppedCommitFinder:
         if len(own) == len(unmerged) and not copied:  # the usual case, which needs no more of git
             return []
 
-        records = stacked.read_records(self._reader, list(copied))
+        records = stacked.read_records(self._reader, list(own | copied)[:MAX_COMPARED_COMMITS])
         parents_reflog = refs.read_reflog(self._reader, refs.HEADS + parent.name)
         # The start stands in for a reflog that has expired. A snapshot of the parent's files was never on that branch.
         is_former_tip = began_on_it and records.owners.get(self._start) != parent.name
         lost, former_tips = self._read_lost_commits(parent, parents_reflog, self._start if is_former_tip else "")
+
+        # A lost squash of the branch's own commits is its work too, and must be able to land again.
+        squashes = {lost[result].identity for result in map(records.landings.get, own) if result in lost}
+        own |= {commit for commit, facts in unmerged.items() if facts.identity in squashes}
 
         made_on_parent = refs.list_identities_of_commits_made(parents_reflog)
         known_as_parents = made_on_parent | {lost[commit].identity for commit in _walk(lost, [self._start])}

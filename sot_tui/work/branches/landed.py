@@ -76,6 +76,8 @@ class BranchComparison(NamedTuple):
     """Other branches' snapshots among `unmerged`, each with its owner."""
     dropped: tuple[str, ...] = ()
     """The commits that are left out of `unmerged` because a branch below has dropped them, oldest first."""
+    entangled: tuple[str, ...] = ()
+    """The dropped commits that are still in `unmerged`, because they lie on top of the branch's own."""
 
     @property
     def is_merged(self) -> bool:
@@ -169,6 +171,7 @@ def compare_commit_with_target_branch(
         reverted=reverted,
         has_borrowed=began_on_landed_work or has_foreign_commit,
         dropped=tuple(commit for commit in left_out if commit in dropped),
+        entangled=tuple(commit for commit in comparison.unmerged if commit in dropped),
         snapshots=tuple(
             (commit, owner) for commit, owner in foreign_snapshots.items() if commit in comparison.unmerged
         ),

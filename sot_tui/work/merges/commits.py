@@ -45,6 +45,8 @@ class CommitsToMerge(NamedTuple):
     snapshots: tuple[tuple[str, str], ...] = ()
     dropped: tuple[OwnCommit, ...] = ()
     """The commits that the branch is built on, and that the target or a task below has dropped since."""
+    entangled: tuple[OwnCommit, ...] = ()
+    """As in `BranchComparison`. The branch cannot land with them."""
     boundary: str = ""
     """If there are `earlier_tips`, a commit whose history has all of the branch but its own work."""
 
@@ -93,7 +95,7 @@ def select_commits_to_merge(
     if earlier and comparison.unmerged and refs.read_branch_refs(reader, target).remotes:
         earlier = compare(start).squashed
         needs_pull = needs_pull or earlier != comparison.squashed
-    own = _read_own_commits(work_tree.top, comparison.unmerged)
+    own = read_commits(work_tree.top, comparison.unmerged)
     reverted = len(comparison.reverted)
     if reverted and landed.find_reverted_commits(reader, comparison.fork, comparison.reverted):
         reverted = 0  # the branch has merged the revert
@@ -112,12 +114,13 @@ def select_commits_to_merge(
         stacked_on=comparison.stacked_on,
         has_borrowed=comparison.has_borrowed,
         snapshots=comparison.snapshots,
-        dropped=_read_own_commits(work_tree.top, comparison.dropped),
+        dropped=read_commits(work_tree.top, comparison.dropped),
+        entangled=read_commits(work_tree.top, comparison.entangled),
         boundary=dry_run.find_boundary(work_tree.top, start, tip, earlier) if earlier else "",
     )
 
 
-def _read_own_commits(top: str, ids: Collection[str]) -> tuple[OwnCommit, ...]:
+def read_commits(top: str, ids: Collection[str]) -> tuple[OwnCommit, ...]:
     if not ids:
         return ()
     args = ("rev-list", "--no-walk=unsorted", "--format=>%H %P>%s", "--stdin")

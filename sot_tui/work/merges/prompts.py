@@ -16,6 +16,7 @@ from sot_tui.work.worktrees import join_names_with_limit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.work.merges.commits import OwnCommit
     from sot_tui.work.merges.inspection import MergeResultDefects
     from sot_tui.work.merges.plan import MergePlan
 
@@ -49,6 +50,17 @@ def build_leave_dropped_work_prompt(branch: str, target: str, boundary: str, fil
         f"Your branch {branch} builds on work that has changed or was dropped since{listing}"
         f"Please commit your work, run `{format_rebase_command(target, boundary)}`, resolve any conflicts, and finish "
         f"the rebase. {_describe_boundary(boundary)} Do not bring back what {target} no longer has."
+    )
+
+
+def build_take_out_commits_prompt(branch: str, target: str, commits: Sequence[OwnCommit]) -> str:
+    """Return the prompt for a branch that has dropped commits between its own, which no plain rebase leaves out."""
+    listing = _format_file_list([f"{commit.id[:12]} {commit.subject}" for commit in commits])
+    return (
+        f"Your branch {branch} builds on work that has changed or was dropped since. "
+        f"It has these commits from {target}, which no longer has them:\n{listing}\n\n"
+        f"Please commit your work, and rebase the branch onto {target} so that only your own commits remain. "
+        f"Do not bring back what {target} no longer has, and do not change {target} itself."
     )
 
 

@@ -17,6 +17,7 @@ from sot_tui.work.worktrees import join_names_with_limit
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.work.merges.commits import OwnCommit
     from sot_tui.work.merges.inspection import MergeResultDefects
     from sot_tui.work.merges.plan import MergePlan
 
@@ -116,14 +117,8 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
     if plan.is_in_place:
         problem = plan.target_blocker if commits_first else _explain_why_nothing_is_committed(plan)
         return build_failed_merge_result(MergeFailureReason.BLOCKED, problem) if problem else None
-    if plan.commits.reverted:
-        message = (
-            f"{plan.target} has reverted {pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
-            f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
-        )
-        return build_failed_merge_result(
-            MergeFailureReason.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan)
-        )
+    if plan.commits.reverted or plan.commits.entangled:
+        return _explain_work_that_target_took_out(plan)
     if not has_work_to_merge(plan, options):
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
         return (
@@ -143,6 +138,22 @@ def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | 
                 MergeFailureReason.UNFIT, describe_merge_result_defects(plan, plan.defects), prompt
             )
     return _find_blocker_in_target_branch(plan, options)
+
+
+def _explain_work_that_target_took_out(plan: MergePlan) -> MergeResult:
+    """Return the failure of a branch that has commits which the target has reverted, or dropped between its own."""
+    branch = plan.source.branch
+    entangled = plan.commits.entangled
+    if entangled:
+        message = describe_entangled_commits(branch, plan.target, entangled)
+        prompt = prompts.build_take_out_commits_prompt(branch, plan.target, entangled)
+        return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=MergeFailureReason.UNFIT)
+    message = (
+        f"{plan.target} has reverted {pluralize(plan.commits.reverted, 'commit')} of {branch}, which "
+        f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
+    )
+    prompt = prompts.build_restore_reverted_work_prompt(plan)
+    return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=MergeFailureReason.CONFLICT)
 
 
 def _explain_why_nothing_is_committed(plan: MergePlan) -> str:
@@ -241,7 +252,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
             PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
         )
     details.append(PlanFact("Left out", "; ".join(plan.stray_work)))
-    details.append(PlanFact("Left out", _describe_dropped_commits(plan)))
+    details.append(PlanFact("Left out", describe_dropped_commits(plan.target, plan.commits.dropped)))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [
@@ -363,12 +374,19 @@ def _describe_home(plan: MergePlan) -> str:
     )
 
 
-def _describe_dropped_commits(plan: MergePlan) -> str:
-    subjects = [commit.subject for commit in plan.commits.dropped]
-    if not subjects:
+def describe_dropped_commits(target: str, commits: Sequence[OwnCommit]) -> str:
+    """Return a phrase such as `1 commit that main no longer has: Add rates`, or "" if there are no commits."""
+    if not commits:
         return ""
-    listed = join_names_with_limit(subjects, 3, "; ")
-    return f"{pluralize(len(subjects), 'commit')} that {plan.target} no longer has: {listed}"
+    listed = join_names_with_limit([commit.subject.removesuffix(".") for commit in commits], 3, "; ")
+    return f"{pluralize(len(commits), 'commit')} that {target} no longer has: {listed}"
+
+
+def describe_entangled_commits(branch: str, target: str, commits: Sequence[OwnCommit]) -> str:
+    return (
+        f"Between its own commits, {branch} has {describe_dropped_commits(target, commits)}. "
+        f"Rebase it onto {target} with only its own"
+    )
 
 
 def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:

@@ -344,7 +344,8 @@ def _block_dropped_commits(plan: PullRequestPlan) -> PullRequestPlan:
     The branch itself is pushed, so only a rebase of it can leave them out.
     """
     checkout = plan.checkout
-    rebase = rebasing.plan_rebase(checkout, [commit.id for commit in plan.commits if commit.id in checkout.dropped])
+    has_dropped = any(commit.id in checkout.dropped for commit in plan.commits)
+    rebase = rebasing.find_needed_rebase(checkout) if has_dropped else None
     if rebase is None:
         return plan
     return plan._replace(blocker=rebase.advice, fix_prompt=rebase.prompt)

@@ -1,0 +1,194 @@
+"""Only a task's own change lands after the user has amended, rebased or reset its target."""
+
+import re
+
+import pytest
+
+from sot_tui.work import changes, conflict_forecast
+from sot_tui.work.merges import landing, undo, wording
+from sot_tui.work.merges.context import MergeFailureReason
+from sot_tui.work.merges.plan import MergeOptions
+from tests.merges.prepared import build_task
+from tests.support.programs import skip_for_missing
+
+pytestmark = pytest.mark.guard
+
+
+@pytest.fixture
+def tax(repo):
+    """Return the folder of a task that began at main's last commit, which has a key file."""
+    start = repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    return start_task(repo, "tax", start)
+
+
+def start_task(repo, name, start):
+    repo.git("worktree", "add", "--quiet", "-b", f"wt/{name}", repo.tree(name), start)
+    repo.set_origin(name, start=start)
+    repo.commit(repo.tree(name), {name: "1\n"})
+    return repo.tree(name)
+
+
+def take_keys_out(repo):
+    repo.git("rm", "--quiet", "keys")
+    repo.git("commit", "--quiet", "--amend", "--no-edit")
+
+
+def land(repo, folder, method="merge", **options):
+    [result] = repo.land(build_task(repo.plan(folder, clean=options.get("clean", False)), method, **options))
+    return result
+
+
+def list_diff(folder):
+    return [file.path for file in changes.read_git_snapshot(str(folder)).files]
+
+
+def assert_only_tax_lands(repo, tax, method="merge"):
+    assert list_diff(tax) == ["tax"]
+    result = land(repo, tax, method)
+    assert result.ok, result.message
+    assert repo.files() == ["rates", "tax"]
+    assert repo.git("log", "--oneline", "main", "--", "keys") == ""
+
+
+@pytest.mark.parametrize("method", ["merge", "squash", "rebase"])
+def test_amended_commit_stays_out_and_the_plan_names_it(repo, tax, method):
+    take_keys_out(repo)
+    details = wording.list_merge_plan_details(repo.plan(tax), MergeOptions(method, clean=False))
+    assert ("Left out", "1 commit that main no longer has: Add rates") in details
+    assert_only_tax_lands(repo, tax, method)
+
+
+def test_amend_between_the_plan_and_the_landing(repo, tax):
+    task = build_task(repo.plan(tax))
+    take_keys_out(repo)
+    assert repo.land(task)[0].ok
+    assert repo.files() == ["rates", "tax"]
+
+
+def test_rebased_commits_are_in_main_once(repo, tax):
+    repo.git("rebase", "--quiet", repo.create_commit("wt/b", repo.base, message="Pulled"))
+    assert land(repo, tax).ok
+    assert repo.git("log", "--format=%s", f"{repo.base}..main").splitlines() == ["Write tax", "Add rates", "Pulled"]
+
+
+def test_start_stands_in_for_expired_reflogs(repo, tax):
+    take_keys_out(repo)
+    repo.git("reflog", "expire", "--expire=now", "--all")
+    assert_only_tax_lands(repo, tax)
+
+
+def test_worktree_that_was_made_by_hand(repo, tax):
+    (repo.git_folder / "worktrees/alpha-wt-tax/sot-tui-worktree").unlink()
+    take_keys_out(repo)
+    assert_only_tax_lands(repo, tax)
+
+
+@pytest.mark.parametrize("command", ["merge", "rebase"])
+@pytest.mark.parametrize("is_before_amend", [True, False])
+def test_task_that_has_caught_up_with_main(repo, command, is_before_amend):
+    tax = start_task(repo, "tax", repo.base) if is_before_amend else None
+    start = repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    if is_before_amend:
+        repo.git(command, "--quiet", "main", at=tax)
+        take_keys_out(repo)
+    else:
+        tax = start_task(repo, "tax", start)
+        take_keys_out(repo)
+        repo.git(command, "--quiet", "main", at=tax)
+    assert (tax / "keys").exists()
+    assert_only_tax_lands(repo, tax)
+
+
+def test_amended_commit_that_the_remote_still_has(repo, tax):
+    repo.git("update-ref", "refs/remotes/origin/main", "main")
+    take_keys_out(repo)
+    assert_only_tax_lands(repo, tax)
+
+
+def test_commit_that_a_forced_push_took_from_the_remote(repo):
+    pushed = repo.create_commit("wt/b", repo.base)
+    repo.git("update-ref", "refs/remotes/origin/main", pushed)
+    tax = start_task(repo, "tax", pushed)
+    repo.git("update-ref", "refs/remotes/origin/main", repo.base)
+    assert land(repo, tax).ok
+    assert repo.files() == ["tax"]
+
+
+@pytest.mark.parametrize("method", ["merge", "squash"])
+def test_first_commit_of_the_project_is_amended(repo, method):
+    repo.git("rm", "--quiet", "two")
+    repo.git("commit", "--quiet", "--amend", "--no-edit")
+    assert list_diff(repo.a) == ["a"]
+    assert land(repo, repo.a, method).ok
+    assert repo.git("ls-tree", "--name-only", "main").split() == [".gitignore", "a", "one"]
+
+
+def test_change_that_needs_the_dropped_commit_conflicts_and_its_prompt_leads_on(repo, tax):
+    repo.commit(tax, {"keys": "test\n"})
+    take_keys_out(repo)
+    result = land(repo, tax)
+    assert (result.failure, result.message) == (MergeFailureReason.CONFLICT, "wt/tax conflicts with main in keys")
+    [command] = re.findall(r"`git (rebase .*?)`", result.fix_prompt)
+    repo.git(*command.split(), at=tax, check=False)
+    repo.git("rebase", "--skip", at=tax)
+    assert_only_tax_lands(repo, tax)
+
+
+def test_dropped_commit_between_the_tasks_own_stops_the_landing(repo):
+    repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    repo.git("merge", "--quiet", "main", at=repo.a)
+    take_keys_out(repo)
+    repo.git("rebase", "--quiet", "main", at=repo.a)
+    result = land(repo, repo.a)
+    assert "Between its own commits, wt/a has 1 commit that main no longer has: Add rates" in result.message
+    assert "only your own commits remain" in result.fix_prompt
+    assert repo.files() == ["rates"]
+
+
+@pytest.mark.parametrize("method", ["merge", "squash", "rebase"])
+def test_undone_landing_drops_nothing_of_the_task(repo, method):
+    """The restored branch has no reflog, and one of its commits was made on another branch."""
+    repo.git("merge", "--quiet", "--no-edit", repo.create_commit("wt/b", repo.base), at=repo.a)
+    assert "Removed its worktree" in land(repo, repo.a, method, clean=True).message
+    assert undo.execute_undo(repo.context, undo.plan_undo(repo.home, str(repo.main), ())).ok
+    assert list_diff(repo.a) == ["a", "b"]
+    assert land(repo, repo.a).ok
+    assert repo.files() == ["a", "b"]
+
+
+def test_line_that_the_user_took_out_of_landed_work_does_not_land_again(repo):
+    repo.commit(repo.a, {"rates": "2\n", "keys": "live\n"})
+    repo.configure("merge", ff="only")
+    assert land(repo, repo.a).ok
+    take_keys_out(repo)
+    repo.commit(repo.a, {"tax": "1\n"})
+    assert land(repo, repo.a, "rebase").ok
+    assert repo.files() == ["a", "rates", "tax"]
+
+
+def test_forecast_counts_only_each_tasks_own_change(repo):
+    if "--write-tree" not in repo.git("merge-tree", "-h", check=False):
+        skip_for_missing("git 2.38 or newer")
+
+    def predict(*folders):
+        snapshots = [changes.read_git_snapshot(str(folder)) for folder in folders]
+        forecast = conflict_forecast.ConflictForecaster().predict_conflicts(snapshots)[str(folders[0])]
+        return [(conflict.branch, conflict.paths) for conflict in forecast.conflicts]
+
+    lines = "".join(f"{number}\n" for number in range(20))
+    early = start_task(repo, "early", repo.commit(repo.main, {"long": lines + "live\n"}))
+    repo.write(early, {"long": f"top\n{lines}live\n"})
+    repo.write(repo.main, {"long": lines + "test\n"})
+    repo.git("commit", "--quiet", "--all", "--amend", "--no-edit")
+    late = start_task(repo, "late", repo.tip())
+    repo.write(late, {"long": lines.replace("10", "ten") + "test\n"})
+    assert predict(early, late) == []
+    repo.git("reset", "--quiet", "--hard", repo.base)
+    assert predict(early) == [("main", ("long",))]
+
+
+def test_pull_request_is_not_built_on_a_commit_that_was_dropped_since_its_plan(repo, tax):
+    task = build_task(repo.plan(tax, for_request=True))
+    take_keys_out(repo)
+    [result] = landing.deliver_tasks(repo.context, [task], pytest.fail)
+    assert result.message == "main has been rewritten since you looked. Look again"
