@@ -18,6 +18,7 @@ from sot_tui.work.timed_process import GitReader
 NO_REPOSITORY = "no repository"
 NO_FOLDER = "folder is gone"
 HALF_REMOVED = "removal not finished; run sot-tui worktree-clean"
+_HEAD_AND_ITS_NAME = ("--revs-only", "HEAD", "--symbolic-full-name", "HEAD")
 
 
 class NoRepositoryError(RefusedError):
@@ -84,17 +85,19 @@ def locate_checkout(folder: str, reader: GitReader) -> Checkout:
         raise RefusedError(NO_FOLDER)
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
     try:
-        paths = reader.read_output_text("rev-parse", *options).split("\n")
+        lines = reader.read_output_text("rev-parse", *options, *_HEAD_AND_ITS_NAME).split("\n")
     except UnreadableError as failure:
         if "not a git repository" in failure.message or "in a work tree" in failure.message:
             raise NoRepositoryError(NO_REPOSITORY) from None
         raise
-    if len(paths) != len(options):  # a path contains a line break
-        paths = [reader.read_output_text("rev-parse", option) for option in options]
-    top, git_folder, common = paths
+    if len(lines) == len(options) + 2 and lines[-1].startswith(refs.HEADS) and refs.is_commit_id(lines[-2]):
+        top, git_folder, common, head, ref = lines
+        branch = ref.removeprefix(refs.HEADS)
+    else:  # the head is detached or has no commit, or a path contains a line break
+        top, git_folder, common = (reader.read_output_text("rev-parse", option) for option in options)
+        branch = refs.read_checked_out_branch(reader, git_folder)
+        head = reader.read_output_text("rev-parse", "-q", "--verify", "HEAD")
     common = os.path.realpath(os.path.join(folder, common))
-    branch = refs.read_checked_out_branch(reader, git_folder)
-    head = reader.read_output_text("rev-parse", "-q", "--verify", "HEAD")
     return Checkout(top, git_folder, common, branch, head, base="", notes=())
 
 

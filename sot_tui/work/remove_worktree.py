@@ -267,7 +267,8 @@ def _plan_new_bases_of_stacked_worktrees(repo: Repository, tree: Worktree) -> di
             base=names[0] if names else "",
             fallbacks=tuple(names[1:]),
             builds_on="" if origin.builds_on == tree.branch else origin.builds_on,
-            dropped=worktree_state.find_base_branch(repo, other).dropped,  # the reflog goes with the branch
+            # The reflog goes with the branch.
+            dropped=worktree_state.find_base_branch(repo, other, with_dropped=True).dropped,
         )
     return stacked
 

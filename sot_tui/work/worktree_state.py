@@ -18,13 +18,14 @@ if TYPE_CHECKING:
     from sot_tui.work.worktrees import Worktree
 
 
-def find_base_branch(repo: Repository, tree: Worktree) -> base_branch.BaseBranch:
+def find_base_branch(repo: Repository, tree: Worktree, *, with_dropped: bool = False) -> base_branch.BaseBranch:
     """Return the base branch of a linked worktree. Raises SotError if git fails."""
     git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
     finder = base_branch.BaseBranchFinder(GitReader(repo.main.path), git.find_common_git_folder(repo.main.path))
     # Git lists a branch without commits with an id of zeros.
     head = tree.head if tree.head.strip("0") else ""
-    return finder.find_base(tree.branch, head, base_branch.read_worktree_origin(git_folder) if git_folder else None)
+    origin = base_branch.read_worktree_origin(git_folder) if git_folder else None
+    return finder.find_base(tree.branch, head, origin, with_dropped=with_dropped)
 
 
 def read_worktree_state(
@@ -69,7 +70,7 @@ def read_worktree_state(
         if as_merged:
             state = state._replace(ahead=0, unsaved=0)
         else:
-            own = find_base_branch(repo, tree)
+            own = find_base_branch(repo, tree, with_dropped=True)
             state = _add_base_comparison_to_state(state._replace(base=base or own.name or state.base), own.dropped)
     except (SotError, OSError) as error:
         errors.append(describe_error(error))

@@ -112,6 +112,18 @@ def test_reminders_go_only_to_live_agents_and_failures_count(run, project, monke
     assert run("worktree-sync")[0] == 1
 
 
+def test_sync_names_a_rebase_if_a_merge_would_keep_what_the_base_has_dropped(run, project, monkeypatch):
+    project.shop.sh("save keys live")
+    monkeypatch.chdir(project.folder)
+    assert run("worktree-sync", "--merge")[0] == 0
+    project.sh("save tax 1")
+    project.shop.sh("git mv keys rates; git commit -q --amend --no-edit")
+    code, _, error = run("worktree-sync", "--merge")
+    assert (code, "1 commit that main no longer has: Write live to keys" in error) == (1, True)
+    project.sh(error.split("`")[1])
+    assert {"keys", "rates", "tax"}.intersection(project.sh("git ls-files").split()) == {"rates", "tax"}
+
+
 def test_sync_merge_leaves_the_worktree_as_it_was_unless_it_succeeds(run, project, monkeypatch):
     assert "this is not a worktree" in run("worktree-sync", "--merge")[2]
     project.shop.sh("touch data.o; git add -f data.o; save one main")

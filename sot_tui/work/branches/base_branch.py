@@ -110,10 +110,12 @@ class BaseBranchFinder:
         """The refs whose movement could change an answer that was given."""
         self._branches: dict[str, refs.BranchRefs] = {}
 
-    def find_base(self, branch: str, head: str, origin: WorktreeOrigin | None) -> BaseBranch:
+    def find_base(
+        self, branch: str, head: str, origin: WorktreeOrigin | None, *, with_dropped: bool = True
+    ) -> BaseBranch:
         """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
         base = self._find_base_recursively(branch, head, origin, frozenset())
-        if not head:
+        if not (head and with_dropped):
             return base
         origin = origin or worktrees.WorktreeOrigin(base.name, "")
         dropped = self._list_dropped_commits(branch, head, origin, base.name, {branch})
@@ -158,7 +160,8 @@ class BaseBranchFinder:
             branch = self._read_branch_refs_cached(chain[-1])
             if not branch.commit or is_long_lived(chain[-1]):
                 break
-            base = self.find_base(branch.name, branch.commit, self._read_branch_worktree_origin(branch)).name
+            origin = self._read_branch_worktree_origin(branch)
+            base = self.find_base(branch.name, branch.commit, origin, with_dropped=False).name
             if not base or base in chain:
                 break
             chain.append(base)

@@ -65,9 +65,13 @@ class ReflogEntry(NamedTuple):
     action: str
 
 
+def is_commit_id(text: str) -> bool:
+    return _FULL_COMMIT_ID.fullmatch(text) is not None
+
+
 def read_branch_refs(reader: GitReader, name: str) -> BranchRefs:
     """Look up a branch and its remote-tracking branches. A commit id is accepted in place of a branch name."""
-    if _FULL_COMMIT_ID.fullmatch(name):
+    if is_commit_id(name):
         return BranchRefs(name, name, {})
     copies = [f"{REMOTES}{remote}/{name}" for remote in _SHARED_REMOTES]
     listed = _list_refs(reader, HEADS + name, *copies)

@@ -17,6 +17,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import checkout as checkouts, git, worktrees
 from sot_tui.work.branches import base_branch
+from sot_tui.work.merges import uncommitted
 from sot_tui.work.outcomes import turn_refs
 from sot_tui.work.outcomes.arrival import WorkArrival
 from sot_tui.work.outcomes.current_work import list_committed_files, read_current_work
@@ -259,9 +260,10 @@ def record_landing(folder: str, landing: Landing) -> None:
             is_own_landing=landing.has_moved_target,
         )
         editor.save(record)
-        rest = worktree.read_work()
-        if rest.commit != head:
-            worktree.keep_work(worktree.start_record(), rest)
+        if uncommitted.read_uncommitted_files(folder).names:  # spares most tasks a slow comparison with the target
+            rest = worktree.read_work()
+            if rest.commit != head:
+                worktree.keep_work(worktree.start_record(), rest)
         if landing.has_work:
             turn_refs.release_commits(editor.records.common, record)
 

@@ -96,7 +96,8 @@ def test_only_the_tip_of_the_main_checkout_is_committed_in_place_on_its_own_targ
 def test_prompts_quote_untrusted_names_and_output_and_make_them_inert(plan):
     name = "x\x1b[2J"
     odd = with_commits(plan._replace(target="a;b", result=CONFLICTING, uncommitted_files=(name,)), behind=1)
-    dropped = prompts.build_resolve_conflicts_prompt(with_commits(odd, behind=0, earlier_tips=("1",)), [name], "merge")
+    on_dropped_work = with_commits(odd, behind=0, earlier_tips=("1",), boundary="1")
+    dropped = prompts.build_resolve_conflicts_prompt(on_dropped_work, [name], "merge")
     assert "git rebase --onto 'a;b' 1" in dropped
     texts = (
         prompts.build_resolve_conflicts_prompt(odd, [name], "merge"),
