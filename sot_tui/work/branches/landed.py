@@ -28,6 +28,7 @@ from contextlib import suppress
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work.branches import patches, refs, stacked
+from sot_tui.work.conflicts.changelog import is_changelog
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -482,8 +483,10 @@ def _find_squashed_ancestors(
     if refs.is_ancestor(reader, head, tip):
         return []
     paths = _read_paths_changed_by(reader, unmerged[-MAX_COMPARED_COMMITS:])
-    # A squash or rebase would have left a commit on the target that touches the same files.
-    if not paths or not _read_commit_messages(reader, tip, head, paths):
+    # A squash or rebase would have left a commit on the target that touches the same files. Nearly every task touches
+    # the changelog, so that alone is no reason for the slow search.
+    telling = {path for path in paths if not is_changelog(path)} or paths
+    if not paths or not _read_commit_messages(reader, tip, head, telling):
         return []
     newest_copied = _find_newest_commit_copied_to_target(reader, head, tip, known_squashes)
     candidates = [newest_copied]
