@@ -16,6 +16,7 @@ that it came from the parent. In doubt it is the branch's work, and shows in its
 from __future__ import annotations
 
 import re
+from itertools import pairwise
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work.branches import refs, stacked
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 
 _COMMIT_LINE = re.compile(r"(?m)^([<>])(\w+) ([\w ]*)\|(.*)$")
 """A line that `_read_commits` asks for: its side, its id, its parents and its identity."""
+_REWRITES = re.compile(r"commit \(amend\)|(?:rebase|pull)[^:]* \(finish\)")
+"""The reflog actions that replace commits with new forms of them."""
 
 
 class _Commit(NamedTuple):
@@ -36,6 +39,18 @@ class _Commit(NamedTuple):
     """As in `ReflogEntry`."""
     is_on_left: bool
     """In a range `LEFT...RIGHT`, only LEFT has it."""
+
+
+class _Past(NamedTuple):
+    """What a parent has had."""
+
+    tips: set[str]
+    lost: dict[str, _Commit]
+    """The commits of those tips that it no longer has."""
+    rewritten: set[str]
+    """Those of `lost` that were amended or rebased, and not reset away."""
+    made_there: set[str]
+    """The identities of the commits that were made on it."""
 
 
 class DroppedCommitFinder:
@@ -68,29 +83,20 @@ class DroppedCommitFinder:
             return []
 
         records = stacked.read_records(self._reader, list(own | copied)[:MAX_COMPARED_COMMITS])
-        parents_reflog = refs.read_reflog(self._reader, refs.HEADS + parent.name)
-        # The start stands in for a reflog that has expired. A snapshot of the parent's files was never on that branch.
-        is_former_tip = began_on_it and records.owners.get(self._start) != parent.name
-        lost, former_tips = self._read_lost_commits(parent, parents_reflog, self._start if is_former_tip else "")
+        # These tips stand in for a reflog that has expired. A snapshot of the parent's files was never on that branch.
+        known_tips = _list_merged_tips(parent.name, unmerged)
+        if began_on_it and self._start and records.owners.get(self._start) != parent.name:
+            known_tips.add(self._start)
+        past = _read_past(self._reader, parent, known_tips)
 
         # A lost squash of the branch's own commits is its work too, and must be able to land again.
-        squashes = {lost[result].identity for result in map(records.landings.get, own) if result in lost}
+        squashes = {past.lost[result].identity for result in map(records.landings.get, own) if result in past.lost}
         own |= {commit for commit, facts in unmerged.items() if facts.identity in squashes}
-
-        made_on_parent = refs.list_identities_of_commits_made(parents_reflog)
-        known_as_parents = made_on_parent | {lost[commit].identity for commit in _walk(lost, [self._start])}
-        taken = self._select_commits_taken_from(parent.name, unmerged)
-        inherited = [
-            commit
-            for commit in _list_meeting_points(unmerged, lost, former_tips)
-            if commit not in own and (commit in taken or unmerged[commit].identity in known_as_parents)
-        ]
-        # A plain `git rebase main` on the branch copies a lost commit along with the branch's own.
-        lost_identities = known_as_parents.intersection(facts.identity for facts in lost.values())
-        inherited += [commit for commit, facts in unmerged.items() if facts.identity in lost_identities]
-        dropped = _walk(unmerged, set(inherited) - own) - own
-        # Even the branch's own commit is done with if it has landed, and the parent now has a rewritten form of it.
-        dropped |= {commit for commit in copied if commit in lost or records.landings.get(commit) in lost}
+        dropped = _walk(unmerged, self._select_inherited_commits(parent.name, unmerged, past) - own) - own
+        # Even the branch's own commit is done with if it has landed, and the user has amended or rebased it there.
+        dropped |= {
+            commit for commit in copied if not past.rewritten.isdisjoint((commit, records.landings.get(commit)))
+        }
         return [commit for commit in unmerged if commit in dropped]
 
     def _read_reflog(self) -> list[refs.ReflogEntry]:
@@ -98,24 +104,18 @@ class DroppedCommitFinder:
             self._reflog = refs.read_reflog(self._reader, refs.HEADS + self._branch) if self._branch else []
         return self._reflog
 
-    def _read_lost_commits(
-        self, parent: refs.BranchRefs, reflog: Sequence[refs.ReflogEntry], start: str
-    ) -> tuple[dict[str, _Commit], set[str]]:
-        """Return the commits that the parent or a remote copy has lost, and the tips that those branches have had."""
-        reader = self._reader
-        local_tips = {entry.commit for entry in reflog}
-        other_tips = {entry.commit for ref in parent.remotes for entry in refs.read_reflog(reader, ref)}
-        if start:
-            other_tips.add(start)
-        tips = local_tips | other_tips
-        remotes = set(parent.remotes.values()) - {parent.commit}
-        lost = _read_commits(reader, *tips, *(f"^{tip}" for tip in (parent.commit, *remotes)))
-        # A pushed commit that the user has amended is lost, although the remote copy has it until the next push.
-        # A branch that is only behind its copy has lost nothing, since a landing starts from that copy.
-        ahead = {tip for tip in remotes if refs.is_ancestor(reader, parent.commit, tip)}
-        if ahead != remotes:
-            lost |= _read_commits(reader, *local_tips, *(f"^{tip}" for tip in (parent.commit, *ahead)))
-        return lost, tips
+    def _select_inherited_commits(self, parent: str, unmerged: Mapping[str, _Commit], past: _Past) -> set[str]:
+        """Return the lost commits that are known to have come from the parent. So have their ancestors."""
+        taken = self._select_commits_taken_from(parent, unmerged)
+        inherited = taken.intersection(_list_meeting_points(unmerged, past))
+        # These are matched by identity, since a plain `git rebase main` on the branch copies them along with its own.
+        before_start = _walk(past.lost, [self._start])
+        identities = {
+            facts.identity
+            for commit, facts in past.lost.items()
+            if commit in before_start or facts.identity in past.made_there
+        }
+        return inherited | {commit for commit, facts in unmerged.items() if facts.identity in identities}
 
     def _select_commits_taken_from(self, parent: str, unmerged: Mapping[str, _Commit]) -> set[str]:
         """Return the commits that the branch began at, has merged in, or was rebased or fast-forwarded onto."""
@@ -130,13 +130,37 @@ class DroppedCommitFinder:
         return taken
 
 
-def _list_meeting_points(
-    unmerged: Mapping[str, _Commit], lost: Mapping[str, _Commit], former_tips: Iterable[str]
-) -> set[str]:
+def _read_past(reader: GitReader, parent: refs.BranchRefs, known_tips: set[str]) -> _Past:
+    """Read what a branch and its remote copies have had. `known_tips` are former tips that no reflog may list."""
+    reflog = refs.read_reflog(reader, refs.HEADS + parent.name)
+    local_tips = {entry.commit for entry in reflog}
+    remote_tips = {entry.commit for ref in parent.remotes for entry in refs.read_reflog(reader, ref)}
+    tips = local_tips | remote_tips | known_tips
+    remotes = set(parent.remotes.values()) - {parent.commit}
+    lost = _read_commits(reader, *tips, *(f"^{tip}" for tip in (parent.commit, *remotes)))
+    # A pushed commit that the user has amended is lost, although the remote copy has it until the next push.
+    # A branch that is only behind its copy has lost nothing, since a landing starts from that copy.
+    ahead = {tip for tip in remotes if refs.is_ancestor(reader, parent.commit, tip)}
+    if ahead != remotes:
+        lost |= _read_commits(reader, *local_tips, *(f"^{tip}" for tip in (parent.commit, *ahead)))
+    before_rewrites = (older.commit for entry, older in pairwise(reflog) if _REWRITES.match(entry.action))
+    return _Past(tips, lost, _walk(lost, before_rewrites), refs.list_identities_of_commits_made(reflog))
+
+
+def _list_merged_tips(parent: str, unmerged: Mapping[str, _Commit]) -> set[str]:
+    """Return the commits that the branch has merged with git's own message for `parent`: `Merge branch 'main'`."""
+    name = re.escape(re.sub(r"[^\w.]+", "-", parent, flags=re.ASCII))  # as it appears in an identity
+    message = re.compile(rf"\d+Merge-(?:branch-(?:refs-heads-)?|remote-tracking-branch-\w+-){name}(?:-of-|-into-|$)")
+    return {
+        facts.parents[-1] for facts in unmerged.values() if len(facts.parents) > 1 and message.match(facts.identity)
+    }
+
+
+def _list_meeting_points(unmerged: Mapping[str, _Commit], past: _Past) -> set[str]:
     """Return, for each former tip of the parent, the newest lost commits that it shares with the branch."""
-    left_behind = (facts for commit, facts in lost.items() if commit not in unmerged)
-    candidates = {*former_tips, *(parent for facts in left_behind for parent in facts.parents)}
-    return {commit for commit in candidates if commit in unmerged and commit in lost}
+    left_behind = (facts for commit, facts in past.lost.items() if commit not in unmerged)
+    candidates = {*past.tips, *(parent for facts in left_behind for parent in facts.parents)}
+    return {commit for commit in candidates if commit in unmerged and commit in past.lost}
 
 
 def _walk(commits: Mapping[str, _Commit], tips: Iterable[str]) -> set[str]:

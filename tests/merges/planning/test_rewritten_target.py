@@ -77,6 +77,15 @@ def test_start_stands_in_for_expired_reflogs(repo, tax):
     assert_only_tax_lands(repo, tax)
 
 
+def test_merge_of_main_stands_in_for_expired_reflogs(repo):
+    tax = start_task(repo, "tax", repo.base)
+    repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    repo.git("merge", "--quiet", "--no-edit", "main", at=tax)
+    take_keys_out(repo)
+    repo.git("reflog", "expire", "--expire=now", "--all")
+    assert_only_tax_lands(repo, tax)
+
+
 def test_worktree_that_was_made_by_hand(repo, tax):
     (repo.git_folder / "worktrees/alpha-wt-tax/sot-tui-worktree").unlink()
     take_keys_out(repo)
@@ -154,6 +163,16 @@ def test_undone_landing_drops_nothing_of_the_task(repo, method):
     assert list_diff(repo.a) == ["a", "b"]
     assert land(repo, repo.a).ok
     assert repo.files() == ["a", "b"]
+
+
+def test_undone_commit_is_not_taken_for_another_tasks_with_the_same_time_and_subject(repo):
+    for name in "ab":
+        repo.commit(repo.tree(name), {f"notes-{name}": "1\n"}, "Update notes")
+    assert all(result.ok for result in repo.land(build_task(repo.plan(repo.a)), build_task(repo.plan(repo.b))))
+    repo.git("reset", "--quiet", "--hard", repo.base)
+    assert land(repo, repo.a).ok
+    assert land(repo, repo.b).ok
+    assert repo.files() == ["a", "b", "notes-a", "notes-b"]
 
 
 def test_line_that_the_user_took_out_of_landed_work_does_not_land_again(repo):
