@@ -71,15 +71,13 @@ def test_follower_recognises_its_predecessor_when_that_is_merged_in_a_shell(proj
     assert (project.work / "shared").read_text() == "b\n"
 
 
-@pytest.mark.parametrize(
-    ("undo", "files"), [(("reset", "-q", "--hard", "HEAD^"), ["a", "b"]), (("revert", "--no-edit", "HEAD"), ["b"])]
-)
-def test_follower_brings_the_borrowed_work_after_a_reset_but_not_after_a_revert(project, shop, undo, files):
+@pytest.mark.parametrize("undo", [("reset", "-q", "--hard", "HEAD^"), ("revert", "--no-edit", "HEAD")])
+def test_follower_does_not_bring_back_landed_work_after_a_reset_or_a_revert(project, shop, undo):
     shop.add("a", {"a": "a\n"})
     second = shop.add("b", {"b": "b\n"}, after="a")
     project.merge("a", "--commit", "--yes")
     project.git(*undo)
-    assert list_changes(second) == ("main", files)
+    assert list_changes(second) == ("main", ["b"])
 
 
 def test_follower_does_not_land_if_its_predecessor_in_the_batch_fails(project, shop, machine):

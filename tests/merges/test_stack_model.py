@@ -8,7 +8,6 @@ No line that they took out returns, and no commit is in main twice.
 """
 
 import random
-import re
 import subprocess
 from collections import Counter
 from dataclasses import dataclass, field
@@ -113,7 +112,7 @@ class World:
     def save(self, task, *options):
         if task.is_dirty:
             self.git(task, "add", "-A")
-            self.git(task, "commit", "-qm", f"Step {self.count}", "--allow-empty", *options)
+            self.git(task, "commit", "-qm", f"Step {len(self.log)} of {task.name}", "--allow-empty", *options)
             task.is_dirty = False
             task.unlanded = task.unlanded + 1
 
@@ -273,9 +272,13 @@ class World:
         home = self.context.home
         trees = [str(self.project.tree(task.name)) for task in batch]
         ordered = order.order_plans([planning.plan_merge(home, tree, [], clean=False) for tree in trees])
-        options = plans.MergeOptions(method, clean=False, commit_message=f"Rest {self.count}")
         # A parent without work is still its follower's base.
-        merges = [landing.MergeTask(plan._replace(target="main"), options, 99) for plan in ordered.values()]
+        merges = []
+        for plan in ordered.values():
+            options = plans.MergeOptions(
+                method, clean=False, commit_message=f"Rest {len(self.log)} of {plan.source.branch}"
+            )
+            merges.append(landing.MergeTask(plan._replace(target="main"), options, 99))
         self.count_down("the plan")
         builds = self.dice.randint(1, 2)
         results = dict(zip(ordered, landing.land_tasks(self.context, merges, builds), strict=True))
@@ -304,9 +307,9 @@ class World:
         )
         assert (files, lines) == (owned, shared)
         assert {path.name: path.read_text() for path in self.project.work.glob("notes*")} == self.notes
-        subjects = Counter(self.project.git("log", "--format=%s", "main").splitlines())
-        doubled = [subject for subject, count in subjects.items() if count > 1]
-        assert [subject for subject in doubled if re.fullmatch(r"(?:Mine|Write notes)\S* ?\d*", subject)] == []
+        # A squash or a merge commit is named after one of its commits, and a revert may be made twice.
+        log = ("log", "--format=%s", "--no-merges", "--invert-grep", "--grep=^Squashed-from", "--grep=^Revert", "main")
+        assert [subject for subject, count in Counter(self.project.git(*log).splitlines()).items() if count > 1] == []
 
 
 @pytest.mark.disk

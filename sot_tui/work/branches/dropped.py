@@ -78,11 +78,11 @@ class DroppedCommitFinder:
         made_here = refs.list_identities_of_commits_made(self._read_reflog())
         own = {commit for commit, facts in unmerged.items() if facts.identity in made_here}
         on_parent = {facts.identity for facts in both.values() if not facts.is_on_left}
-        copied = {commit for commit, facts in unmerged.items() if facts.identity in on_parent}
-        if len(own) == len(unmerged) and not copied:  # the usual case, which needs no more of git
+        is_copied = any(facts.identity in on_parent for facts in unmerged.values())
+        if len(own) == len(unmerged) and not is_copied:  # the usual case, which needs no more of git
             return []
 
-        records = stacked.read_records(self._reader, list(own | copied)[:MAX_COMPARED_COMMITS])
+        records = stacked.read_records(self._reader, list(unmerged)[:MAX_COMPARED_COMMITS])
         # These tips stand in for a reflog that has expired. A snapshot of the parent's files was never on that branch.
         known_tips = _list_merged_tips(parent.name, unmerged)
         if began_on_it and self._start and records.owners.get(self._start) != parent.name:
@@ -94,8 +94,11 @@ class DroppedCommitFinder:
         own |= {commit for commit, facts in unmerged.items() if facts.identity in squashes}
         dropped = _walk(unmerged, self._select_inherited_commits(parent.name, unmerged, past) - own) - own
         # Even the branch's own commit is done with if it has landed, and the user has amended or rebased it there.
+        landed_as = {commit: records.landings.get(commit, commit) for commit in unmerged}
         dropped |= {
-            commit for commit in copied if not past.rewritten.isdisjoint((commit, records.landings.get(commit)))
+            commit
+            for commit, result in landed_as.items()
+            if result in past.rewritten and past.lost[result].identity in on_parent
         }
         return [commit for commit in unmerged if commit in dropped]
 

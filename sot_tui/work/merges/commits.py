@@ -41,8 +41,9 @@ class CommitsToMerge(NamedTuple):
     stacked_on: str = ""
     """The snapshot of the target's uncommitted files that the branch started from, unless the target has them now."""
     has_borrowed: bool = False
-    """`has_borrowed` and `snapshots` are as in `BranchComparison`."""
+    """The branch has commits that must stay out of the target's history: they are not its work, or landed as copies."""
     snapshots: tuple[tuple[str, str], ...] = ()
+    """As in `BranchComparison`."""
     dropped: tuple[OwnCommit, ...] = ()
     """The commits that the branch is built on, and that the target or a task below has dropped since."""
     entangled: tuple[OwnCommit, ...] = ()
@@ -112,7 +113,7 @@ def select_commits_to_merge(
         reverted=reverted,
         needs_pull=needs_pull,
         stacked_on=comparison.stacked_on,
-        has_borrowed=comparison.has_borrowed,
+        has_borrowed=comparison.has_borrowed or bool(earlier),
         snapshots=comparison.snapshots,
         dropped=read_commits(work_tree.top, comparison.dropped),
         entangled=read_commits(work_tree.top, comparison.entangled),
