@@ -13,6 +13,7 @@ from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import worktrees
+from sot_tui.work.git_commands import building, failures
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
@@ -45,8 +46,6 @@ PLACEHOLDER_IDENTITY = {
     for field, value in (("NAME", "sot-tui"), ("EMAIL", "sot-tui@localhost"))
 }
 """The author of commits that are never part of a branch."""
-REPOSITORY_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_PREFIX", "GIT_NAMESPACE")
-"""Variables that a git hook inherits, which would redirect every command to the hook's repository."""
 
 
 class GitResult(NamedTuple):
@@ -110,11 +109,9 @@ def _run_once(
     import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
 
-    environ = {name: value for name, value in os.environ.items() if name not in REPOSITORY_VARIABLES}
-    environ |= {"LC_ALL": "C", "GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": "true", **(extra_env or {})}
+    command, environ = building.build_git_command(folder, args, extra_env=extra_env)
     if timeout != WRITE_TIMEOUT_S:
         environ["GIT_OPTIONAL_LOCKS"] = "0"  # a read must not block other git commands
-    command = ["git", "-C", folder, "-c", "core.fsmonitor=", *args]  # old git would run "false" as a program
     pipe = subprocess.PIPE
     if isinstance(stdin_data, int):
         stdin = stdin_data
@@ -140,11 +137,8 @@ def _run_once(
             process.kill()
             process.wait()
         return GitResult(ok=False, out=b"", error=f"git {args[0]} gave no answer within {timeout:g} s")
-    lines = [line for line in err.decode("utf-8", "replace").splitlines() if line.strip()]
-    fatal = [line for line in lines if line.startswith(("fatal:", "error:"))] or lines
-    return GitResult(
-        process.returncode == 0, out, fatal[0] if fatal else f"git {args[0]} ended with {process.returncode}"
-    )
+    cause = failures.find_cause(err.decode("utf-8", "replace").splitlines())
+    return GitResult(process.returncode == 0, out, cause or f"git {args[0]} ended with {process.returncode}")
 
 
 def read_output(folder: str, *args: str, stdin_data: bytes = b"", extra_env: Mapping[str, str] | None = None) -> str:
@@ -196,6 +190,7 @@ def find_repository(cwd: str) -> Repository:
     if not result.ok or not trees:
         raise RefusedError(f"there is no repository to look at here: {result.error}")
     main = trees[0]
+    building.remember_checkout(main.path, cwd)
     if main.bare:  # the list leaves out a bare repository's branch
         head = os.fsdecode(run(main.path, "symbolic-ref", "HEAD").out)
         main = main._replace(branch=head.strip().removeprefix("refs/heads/"))
@@ -223,6 +218,8 @@ def find_common_git_folder(path: str) -> str:
     own = _find_usual_git_folder(path)
     if own and not os.path.exists(f"{own}/commondir"):
         return own
+    if building.is_git_folder(path):
+        return os.path.realpath(path)
     return os.path.realpath(os.path.join(path, read_output(path, "rev-parse", "--git-common-dir")))
 
 

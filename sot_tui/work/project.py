@@ -15,6 +15,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
+from sot_tui.work.git_commands.building import REPOSITORY_VARIABLES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -99,7 +100,7 @@ def _split_words(text: str) -> list[str]:
 
 def environ_without_git_repo_variables() -> dict[str, str]:
     """Return this process's environment without the variables that would send git to another repository."""
-    return {name: value for name, value in os.environ.items() if name not in git.REPOSITORY_VARIABLES}
+    return {name: value for name, value in os.environ.items() if name not in REPOSITORY_VARIABLES}
 
 
 def run_program(

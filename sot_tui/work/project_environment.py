@@ -15,7 +15,7 @@ from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git
+from sot_tui.work.git_commands.building import REPOSITORY_VARIABLES
 from sot_tui.work.shell.running import COMMANDS_VARIABLE
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
     cleaned = {
         name: value
         for name, value in environ.items()
-        if name not in git.REPOSITORY_VARIABLES and not name.startswith(_PER_COMMAND_PREFIXES)
+        if name not in REPOSITORY_VARIABLES and not name.startswith(_PER_COMMAND_PREFIXES)
     }
     loaded = cleaned.get("DIRENV_DIR", "").removeprefix("-")
     if loaded and not _is_inside_folder(root, loaded) and not _is_inside_folder(loaded, root):

@@ -8,16 +8,18 @@ import time
 from sot_tui.base import runner
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work.git import READ_TIMEOUT_S, REPOSITORY_VARIABLES
+from sot_tui.work.git import READ_TIMEOUT_S
+from sot_tui.work.git_commands import failures
+from sot_tui.work.git_commands.building import REPOSITORY_VARIABLES, build_git_command
 
 if TYPE_CHECKING:
     from typing import Self
 
 _REMOVED_VARIABLES = (*REPOSITORY_VARIABLES, "GIT_DIFF_OPTS", "GH_REPO", "GH_FORCE_TTY", "GH_DEBUG", "CLICOLOR_FORCE")
-_READ_ONLY_ENV = {"LC_ALL": "C", "GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
+_READ_ONLY_ENV = {"GIT_OPTIONAL_LOCKS": "0", "GIT_ALLOW_PROTOCOL": ""}
 """With no protocol allowed, a partial clone cannot fetch anything."""
 _GIT_CONFIG = (
-    "core.fsmonitor=", "core.hooksPath=/dev/null", "core.splitIndex=false", "core.safecrlf=false",
+    "core.hooksPath=/dev/null", "core.splitIndex=false", "core.safecrlf=false",
     "core.bigFileThreshold=10m", "core.ignoreStat=false", "status.showStash=false", "diff.suppressBlankEmpty=false",
     "hook.post-index-change.enabled=false",
 )  # fmt: skip
@@ -56,17 +58,18 @@ class GitReader:
         # own processes, and would stop a merge from removing the worktree.
         folder = os.path.abspath(self.folder)
         cwd = "/" if os.path.isdir(folder) else folder
-        command = ["git", "-C", folder, *(arg for setting in _GIT_CONFIG for arg in ("-c", setting)), *args]
+        command, environ = build_git_command(folder, args, settings=_GIT_CONFIG, extra_env=self.environ)
+        timeout = self._deadline - time.monotonic()
         try:
-            code, out, stderr = run_with_timeout(command, cwd, self.environ, self._deadline - time.monotonic(), stdin)
+            code, out, stderr = runner.run_program(command, timeout, env=environ, cwd=cwd, stdin=stdin)
         except TimeoutError:
             raise UnreadableError("git took too long") from None
         except OSError as error:
             raise UnreadableError(f"git could not be run: {error.strerror}") from error
-        errors = [line.partition(" ")[2] for line in stderr.split("\n") if line.startswith(("fatal:", "error:"))]
-        if code not in {0, 1} or (code and errors):
+        lines = stderr.decode("utf-8", "replace").splitlines()
+        if code not in {0, 1} or (code and failures.has_error_line(lines)):
             failure = GitUsageError if code == _GIT_USAGE_CODE else UnreadableError
-            raise failure(errors[0] if errors else f"git {args[0]} ended with {code}")
+            raise failure(failures.describe_failure(lines, f"git {args[0]} ended with {code}"))
         return out
 
     def read_output_text(self, *args: str) -> str:

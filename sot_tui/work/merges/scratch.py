@@ -19,6 +19,8 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project, side_folders
+from sot_tui.work.git_commands.building import ask_for_git_folder, build_git_command
+from sot_tui.work.git_commands.failures import describe_failure
 from sot_tui.work.merges import hooks, inspection, locking
 from sot_tui.work.merges.context import run_cancellable_command
 from sot_tui.work.side_folders import delete_path
@@ -148,23 +150,32 @@ class ScratchWorktree:
 
     def run_git_without_hooks(self, *args: str) -> None:
         """Run a git command that rewrites the scratch worktree, without hooks. Raises RefusedError if it fails."""
-        argv = ["git", *self._build_git_location_options(), "-c", f"core.hooksPath={self._git_folder}/no-hooks", *args]
-        environ = self._environ | _NO_DOWNLOADS
+        argv, environ = build_git_command(
+            self.path,
+            (*self._build_git_location_options(), *args),
+            settings=(f"core.hooksPath={self._git_folder}/no-hooks",),
+            extra_env=_NO_DOWNLOADS,
+            inherited=self._environ,
+        )
         code, output = run_cancellable_command(self._context, argv, self.path, environ, show_output=False)
         if code:
-            raise RefusedError(f"The scratch copy {self.path} could not be prepared: {' '.join(output[-2:])}")
+            cause = describe_failure(output, f"git ended with {code}")
+            raise RefusedError(f"The scratch copy {self.path} could not be prepared: {cause}")
 
     def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExitAndOutput:
         """Run git as the user would, with the hooks that can refuse a commit."""
         import shutil  # noqa: PLC0415  (slow to import)
 
+        argv, environ = build_git_command(
+            self.path,
+            args,
+            settings=(f"core.hooksPath={self.hooks_folder}",),
+            extra_env=_NO_DOWNLOADS,
+            inherited=self.command_environ if self.plan.hooks else self._environ,
+            as_user=True,
+        )
         # The hooks' PATH begins in the scratch worktree, where a branch could have put a `git` of its own.
-        argv = [shutil.which("git") or "git", "-c", f"core.hooksPath={self.hooks_folder}", *args]
-        environ = (self.command_environ if self.plan.hooks else self._environ) | {
-            "GIT_EDITOR": ":",
-            "GIT_TERMINAL_PROMPT": "0",
-            **_NO_DOWNLOADS,
-        }
+        argv[0] = shutil.which(argv[0]) or argv[0]
         return run_cancellable_command(self._context, argv, self.path, environ, show_output=show_output)
 
     def read_git_output(self, *args: str, stdin_data: bytes = b"") -> str:
@@ -214,7 +225,10 @@ class ScratchWorktree:
                 if clone and git.run(checkout, *places, "cat-file", "-e", commit).ok:
                     delete_path(f"{self.path}/{path}")
                     delete_path(f"{self._git_folder}/modules/{name}")
-                    settings = ("protocol.file.allow=always", f"submodule.{name}.url={clone}")
+                    settings = ["protocol.file.allow=always", f"submodule.{name}.url={clone}"]
+                    # `git clone` looks for the git folder in `safe.directory`, where the user names the checkout.
+                    if ask_for_git_folder(f"{checkout}/{path}") == os.path.realpath(clone):
+                        settings.append(f"safe.directory={clone}")
                     options = [word for setting in settings for word in ("-c", setting)]
                     update = ("submodule", "--quiet", "update", "--init", "--checkout", "--no-recommend-shallow")
                     self.run_git_without_hooks(*options, *update, "--", f":(literal){path}")

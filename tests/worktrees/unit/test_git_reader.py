@@ -20,7 +20,7 @@ def test_git_read_ignores_the_repository_of_a_calling_hook_and_reports_what_goes
     assert GitReader(str(tmp_path), 600).read_output_text("rev-parse", "--git-dir") == ".git"
     with pytest.raises(UnreadableError, match="could not be run"):
         GitReader(f"{tmp_path}/gone").read_output_text("status")
-    monkeypatch.setattr(timed_process, "run_with_timeout", lambda *_: (1, b"", "error: bad object"))
+    monkeypatch.setattr(timed_process.runner, "run_program", lambda *_, **__: (1, b"", b"error: bad object"))
     with pytest.raises(UnreadableError, match="bad object"):
         GitReader(str(tmp_path)).read_output_text("diff")
 
