@@ -6,17 +6,16 @@ A settled task starts no git. Only a reset in its target's reflog can call a lan
 from __future__ import annotations
 
 import os
-import re
 import time
 from contextlib import suppress
 from enum import Enum, auto
 
-from sot_tui.base.disk import Disk
 from sot_tui.base.errors import SotError
 from sot_tui.base.git.folder_ids import read_folder_id
 from sot_tui.base.git.task_records import Outcome, edit_task_records, read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import worktrees
+from sot_tui.work.branches.resets import Reset, read_resets
 from sot_tui.work.outcomes import recording
 from sot_tui.work.outcomes.arrival import WorkArrival
 from sot_tui.work.timed_process import GitReader
@@ -24,11 +23,8 @@ from sot_tui.work.timed_process import GitReader
 if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecord, TaskRecords
 
-_RESET = re.compile(rb"(?m)^(\w+) (?!\1)\w+ [^\t\n]*> (\d+) [-+]\d+\t(?:reset:|undo merge|branch: Reset)")
-"""A reflog line that has moved a branch back: `OLD NEW Ann <a@b.c> 1767225600 +0100<tab>reset: moving to HEAD~`."""
-_MAX_REFLOG_BYTES = 1 << 26
-_judged_resets: set[tuple[str, bytes, bytes]] = set()
-"""The repository, old commit and time of each reset whose effect this process has recorded."""
+_judged_resets: set[tuple[str, Reset]] = set()
+"""Each reset whose effect this process has recorded, with its repository."""
 
 
 class Whereabouts(Enum):
@@ -93,11 +89,11 @@ def read_current_records(common: str) -> TaskRecords:
 
 def _record_resets(records: TaskRecords, target: str) -> None:
     common = records.common
-    branch, reflog = _read_reflog(common, target)
-    resets = {(common, old, at) for old, at in _RESET.findall(reflog)} - _judged_resets
+    branch, all_resets = read_resets(common, target)
+    resets = {(common, reset) for reset in all_resets} - _judged_resets
     if not resets:
         return
-    revisions = b"\n".join(old for _, old, _ in resets)
+    revisions = "\n".join(reset.old for _, reset in resets).encode()
     arguments = ("rev-list", "--ignore-missing", "--stdin", f"^refs/heads/{branch}", "--")
     dropped = set(GitReader(common).read_output_bytes(*arguments, stdin=revisions).decode().split())
     for record in records:
@@ -119,18 +115,3 @@ def _record_reset(records: TaskRecords, record: TaskRecord, arrival: WorkArrival
             editor.save(judged)
     if judged.outcome is Outcome.REMOVED and locate_worktree(records, record) is Whereabouts.PRESENT:
         recording.record_work(records.get_folder(record))
-
-
-def _read_reflog(common: str, target: str) -> tuple[str, bytes]:
-    """Return a target's name and reflog. For one that was renamed or deleted, they are the main checkout's branch's."""
-    disk = Disk()
-    checked_out = (
-        os.fsdecode(disk.read_with_size_limit(f"{common}/HEAD", 4096)).strip().removeprefix("ref: refs/heads/")
-    )
-    for branch in (target, checked_out):
-        reflog = (
-            None if ".." in branch else disk.read_if_exists(f"{common}/logs/refs/heads/{branch}", _MAX_REFLOG_BYTES)
-        )
-        if reflog is not None:
-            return branch, reflog
-    return target, b""
