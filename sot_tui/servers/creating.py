@@ -32,8 +32,7 @@ def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
     draft = f"{folder}.new-{os.urandom(4).hex()}"
     os.makedirs(draft)
     try:
-        options = [] if object_format == "sha1" else [f"--object-format={object_format}"]
-        git.read_output(draft, "init", "--quiet", *options)
+        git.read_output(draft, "init", "--quiet", f"--object-format={object_format}")  # the default may differ here
         git.read_output(draft, "config", "receive.shallowUpdate", "true")  # home may have a shallow clone
         copies.write_copy(f"{draft}/.git", copy)
         os.rename(draft, folder)
