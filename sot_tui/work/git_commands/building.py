@@ -23,6 +23,8 @@ _NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": ":"}
 """Git starts no program for the editor `:`."""
 _NO_FILE_MONITOR = "core.fsmonitor="
 """Old git would run "false" as a program."""
+_WAIT_FOR_REF_LOCK = "reftable.lockTimeout=5000"
+"""A reftable has one lock for all refs. Git's 100 ms are too short while many agents commit."""
 _TRUST_TIMEOUT_S = 20
 
 _known_checkouts: dict[str, str] = {}
@@ -53,6 +55,7 @@ def build_git_command(
     source = os.environ if inherited is None else inherited
     environ = {name: value for name, value in source.items() if name not in _REMOVED_VARIABLES}
     environ |= _NO_PROMPTS
+    settings = (_WAIT_FOR_REF_LOCK, *settings)
     if not as_user:
         environ["LC_ALL"] = "C"
         settings = (_NO_FILE_MONITOR, *settings)
