@@ -19,7 +19,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from sot_tui.agents.talk.trusted_program import WritableFolders
-from tests.support import host
+from tests.support import git_3, host
 from tests.support.failure_limit import share_failure_count
 from tests.support.isolation import build_neutral_environ, hide_agents
 from tests.support.programs import describe_missing_programs, require_program
@@ -33,6 +33,10 @@ _neutral_environ = build_neutral_environ(os.environ)
 os.environ.clear()
 os.environ.update(_neutral_environ, TEXTUAL_ANIMATIONS="none")
 os.umask(0o022)
+if git_3.SWITCH in os.environ:
+    if not git_3.can_act_as_git_3():
+        raise pytest.UsageError(f"{git_3.SWITCH} needs a newer git")
+    os.environ["PATH"] = git_3.build_path_with_git_3()
 _FIRST_VARIABLES = {*os.environ, "PYTEST_CURRENT_TEST"}
 
 pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.base.git.ref_storage import has_ref_files
 from sot_tui.comm.home import ensure_comm_home, get_current_comm_home
 from sot_tui.work import project, worktrees
 from sot_tui.work.merges import hooks, landing, plan as plans, planning
@@ -73,9 +74,9 @@ class PreparedRepository:
         """Commit these files and all other changes, and return the commit."""
         self.write(at, files)
         self.git("add", "--all", at=at)
-        return self.git(
-            "-c", "core.abbrev=40", "commit", "--no-verify", "-m", message or f"Write {' '.join(files)}", at=at
-        ).partition("]")[0][-40:]  # fmt: skip
+        message = message or f"Write {' '.join(files)}"
+        summary = self.git("-c", "core.abbrev=no", "commit", "--no-verify", "-m", message, at=at)
+        return summary.partition("]")[0].split()[-1]
 
     def create_commit(self, tree_of, *parents, message="Other"):
         """Return a commit that is on no branch."""
@@ -96,6 +97,12 @@ class PreparedRepository:
     def install_hook(self, name, script):
         self.write(self.git_folder, {f"hooks/{name}": f"#!/bin/sh\n{script}\n"})
         (self.git_folder / "hooks" / name).chmod(0o755)
+
+    def lock_branch(self, name):
+        """Leave the lock file of a git that was killed while it moved a branch, and return its path."""
+        lock = f"refs/heads/{name}.lock" if has_ref_files(self.git_folder) else "reftable/tables.list.lock"
+        self.write(self.git_folder, {lock: ""})
+        return self.git_folder / lock
 
     def set_origin(self, name, base="main", start="", **rest):
         origin = worktrees.WorktreeOrigin(base, start or self.base, **rest)

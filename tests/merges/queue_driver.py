@@ -72,7 +72,8 @@ class KillSwitch:
         self._orders = project.box.comm.parent / "kill-orders"
         shim = f"""\
 [ -e {self._orders} ] || exec {shutil.which("git")} "$@"
-{shutil.which("git")} "$@"; code=$?
+real_git() {{ {shutil.which("git")} "$@"; }}
+real_git "$@"; code=$?
 echo >>{self._orders}.count; eval "$(cat {self._orders} 2>&-)"; exit $code"""
         monkeypatch.setenv("PATH", project.wrap_git(shim))
         machine.start()

@@ -79,7 +79,8 @@ def test_branch_moves_in_neither_direction_if_an_ignored_file_is_in_the_way(repo
 
 def test_failed_fast_forward_restores_only_the_files_that_git_wrote(repo):
     new = repo.commit(repo.a, {"one": "theirs\n"})
-    repo.write(repo.main, {"two": None, ".git/refs/heads/main.lock": ""})
+    repo.write(repo.main, {"two": None})
+    repo.lock_branch("main")
     with pytest.raises(RefusedError, match="lock"):
         forward(repo, new)
     assert (repo.git("status", "--porcelain"), repo.tip()) == (" D two", repo.base)
@@ -101,10 +102,11 @@ def test_fast_forward_keeps_its_journal_if_the_files_cannot_be_restored(repo):
 
 
 def test_rewind_checks_whether_the_branch_moved_when_git_reports_a_failure(repo):
-    repo.write(repo.git_folder, {"refs/heads/wt/a.lock": ""})
+    lock = repo.lock_branch("wt/a")
     with pytest.raises(RefusedError):
         fast_forward.rewind_branch(str(repo.a), "wt/a", repo.head(), repo.base)
     assert (repo.a / "a").exists()
+    lock.unlink()
     repo.install_hook("post-checkout", "exit 1")
     fast_forward.rewind_branch(str(repo.b), "wt/b", repo.head("b"), repo.base)
     assert repo.tip("wt/b") == repo.base

@@ -28,7 +28,7 @@ def start_private_conversation(night):
 
 
 def read_messages(folder):
-    return git(folder, "log", "--all", "--format=%B")
+    return git(folder, "-c", "safe.bareRepository=all", "log", "--all", "--format=%B")
 
 
 @pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])

@@ -15,6 +15,7 @@ from sot_tui.work.merges import fast_forward, records, uncommitted, undo
 from sot_tui.work.working_copy import setup_command
 from tests.merges.prepared import build_task, raising
 from tests.merges.project import LONG_AGO, land_in_process, plan_task
+from tests.support.git_3 import needs_ref_files
 
 
 def run_undo(project, *words, code=0, **environ):
@@ -264,6 +265,7 @@ def test_undo_moves_nothing_if_things_have_changed_since_it_was_shown(repo):
 
 
 @pytest.mark.guard
+@needs_ref_files
 def test_undo_is_refused_if_git_cannot_tell_what_a_detached_worktree_is_built_on(repo):
     land(repo)
     (repo.git_folder / "worktrees" / repo.b.name / "HEAD").write_text(f"{'1' * 40}\n")

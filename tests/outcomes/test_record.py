@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git.ref_storage import has_ref_files
 from sot_tui.base.git.task_records import get_records_path, read_task_records
 from sot_tui.engine.history.past_tasks import list_past_tasks
 from sot_tui.engine.planned.earlier import EarlierTasks
@@ -47,6 +48,8 @@ def test_landed_line_stays_landed_without_git_after_every_other_trace_is_gone(pr
     (project.work / ".git/sot-tui/merges.json").unlink()
     project.git("branch", "-m", "trunk")
     project.git("gc", "-q", "--prune=now")
+    if not has_ref_files(get_common(project)):
+        read_plan(project, "a")  # git is asked for the reflog once
     monkeypatch.setattr(subprocess, "Popen", None)
     assert (read_plan(project, "a"), read_week()) == ("merged", [("A", "landed")])
 

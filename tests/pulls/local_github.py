@@ -31,7 +31,10 @@ _NOW = "2026-01-01T00:00:00Z"
 
 
 def git(folder, *args):
-    result = subprocess.run(["git", *map(str, args)], cwd=folder, capture_output=True, text=True, check=False)
+    location = ["--bare"] if os.path.isfile(f"{folder}/HEAD") else []  # git 3 uses no bare repository unasked
+    result = subprocess.run(
+        ["git", *location, *map(str, args)], cwd=folder, capture_output=True, text=True, check=False
+    )
     assert result.returncode == 0, result
     return result.stdout.strip()
 

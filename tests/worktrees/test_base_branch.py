@@ -8,6 +8,7 @@ from sot_tui.work.branches import base_branch, refs, stacked
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import ORIGIN_FILE, WorktreeOrigin
 from tests.merges.prepared import repo
+from tests.support.git_3 import needs_ref_files
 
 __all__ = ["repo"]
 
@@ -125,6 +126,7 @@ def test_commit_that_the_base_has_dropped_is_not_work_of_the_follower(repo):
 
 
 @pytest.mark.guard
+@needs_ref_files
 def test_base_from_the_reflog_is_never_a_tag_an_option_or_an_unrelated_branch(repo):
     repo.git("tag", "v1")
     finder = base_branch.BaseBranchFinder(GitReader(str(repo.main)), str(repo.git_folder))

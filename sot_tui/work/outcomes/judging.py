@@ -1,6 +1,6 @@
 """Lets git judge what happened to tasks while nobody recorded it: a merge by hand, or a reset of the target.
 
-A settled task starts no git. Only a reset in its target's reflog can call a landing into question again.
+A settled task is not judged again. Only a reset in its target's reflog can call a landing into question.
 """
 
 from __future__ import annotations

@@ -119,7 +119,7 @@ def test_conflicting_files_land_only_with_a_recorded_resolution_that_is_disclose
     for method in ("merge", "rebase"):
         assert catch_stop(build, bench, plan, method).message == "wt/a conflicts with main in one"
     repo.configure("rerere", enabled="true")
-    plan = plan._replace(config={"rerere.enabled": "true"})
+    plan = plan._replace(config={**plan.config, "rerere.enabled": "true"})
     assert catch_stop(build, bench, plan).failure is CONFLICT
     (recorded,) = (repo.git_folder / "rr-cache").iterdir()
     repo.write(recorded, {"postimage": "both\n"})
@@ -167,7 +167,7 @@ def test_rebase_continues_past_a_changelog_conflict_unless_git_cannot_commit(rep
     assert text.endswith("- Old\n- Ours\n- Theirs")
     repo.configure("commit", gpgSign="true")
     repo.configure("gpg", program="false")
-    plan = plan._replace(config={"rerere.enabled": "true"})
+    plan = plan._replace(config={**plan.config, "rerere.enabled": "true"})
     assert catch_stop(build, bench, plan, "rebase").failure is REJECTED
 
 

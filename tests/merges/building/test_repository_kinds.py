@@ -13,13 +13,16 @@ from tests.worktrees.e2e.test_worktrees import PERSON
 SCRIPT = """
 git init -qb main {init} main; cd main; mkdir d e; echo 1 >d/a; echo 1 >e/b; git add .; git commit -qm one
 git commit -q --allow-empty -m two; git config uploadpack.allowFilter true; url="file://$PWD"; {clone}
-git worktree add -qb work ../work main; (cd ../work; echo n >n; git add n; git commit -qm new)
+git worktree add -qb work ../work main; (unset GIT_DIR; cd ../work; echo n >n; git add n; git commit -qm new)
 git config sot-tui.check 'cat n d/a e/b'; {then}
 """
 MOVE_ON = "git commit -q --allow-empty -m three"
 KINDS = {
     "sha256": {"init": "--object-format=sha256"},
-    "bare": {"clone": 'git clone -q --bare "$url" ../clone.git; cd ../clone.git', "then": "git config merge.ff false"},
+    "bare": {
+        "clone": 'git clone -q --bare "$url" ../clone.git; cd ../clone.git; export GIT_DIR=.',
+        "then": "git config merge.ff false",
+    },
     "shallow": {"clone": 'git clone -q --depth 1 "$url" ../clone; cd ../clone'},
     "partial": {"clone": 'git clone -q --filter=blob:none "$url" ../clone; cd ../clone'},
     "sparse": {"then": f"git sparse-checkout init --cone; git sparse-checkout set d; {MOVE_ON}"},

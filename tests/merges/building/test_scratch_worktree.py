@@ -396,7 +396,8 @@ def test_originals_of_copied_files_stay_if_a_command_has_linked_their_folder(rep
 @pytest.mark.guard
 def test_scratch_worktree_of_a_sparse_checkout_has_at_least_the_files_of_the_agent(repo):
     repo.write(repo.git_folder, {scratches.PATTERNS_FILE: "/one\n"})
-    plan = repo.planned()._replace(config={"core.sparsecheckout": "true"})
+    plan = repo.planned()
+    plan = plan._replace(config={**plan.config, "core.sparsecheckout": "true"})
     assert scratches.build_patterns(plan, ()) == ""
     repo.write(Path(plan.work_tree.git_folder), {scratches.PATTERNS_FILE: "/one\n"})
     assert not (check_out(repo, plan)[1] / "two").exists()
@@ -422,7 +423,7 @@ def test_submodule_commits_that_would_vanish_with_the_worktree_are_defects(repo)
     for name in ("modules/kept", "modules/unknown", "worktrees/alpha-wt-a/modules/unpushed"):
         clone_into(repo, repo.git_folder / name)
     names = {"kept": "kept", "unknown": "unknown", "unpushed": "unpushed", "outside": "../modules/kept"}
-    tip = add_submodules(repo, dict.fromkeys([*names, "nested"], repo.base) | {"unknown": "1" * 40}, names)
+    tip = add_submodules(repo, dict.fromkeys([*names, "nested"], repo.base) | {"unknown": "1" * len(repo.base)}, names)
     defects = inspection.find_merge_result_defects(str(repo.a), str(repo.main), repo.base, tip)
     assert defects.unreachable_submodules == ("nested", "outside", "unknown", "unpushed")
 

@@ -129,7 +129,8 @@ def test_plan_is_refused_if_there_is_nothing_valid_to_merge(repo):
     refuse("no commit in common", repo.replan, head=repo.create_commit("wt/a"))
     repo.configure(method="octopus")
     refuse("must be merge, squash", repo.replan)
-    repo.write(repo.git_folder, {"worktrees/alpha-wt-a/HEAD": repo.head(), "worktrees/alpha-wt-b/rebase-merge/x": ""})
+    repo.git("switch", "--detach", at=repo.a)
+    repo.write(repo.git_folder, {"worktrees/alpha-wt-b/rebase-merge/x": ""})
     refuse("its head is detached", repo.plan, repo.a)
     refuse("A rebase is under way", repo.plan, repo.b)
 

@@ -119,7 +119,8 @@ def test_check_stops_when_the_daemon_is_killed_and_the_next_daemon_finishes_the_
 
 
 def has_moved(project, branch):
-    return f'[ "$(cat {project.work}/.git/refs/heads/{branch})" != {project.tip(branch)} ]'
+    read_tip = f"real_git --git-dir={project.work}/.git rev-parse refs/heads/{branch}"
+    return f'[ "$({read_tip})" != {project.tip(branch)} ]'
 
 
 def assert_landed_once(project, machine, batch, name, before):
