@@ -11,8 +11,10 @@ import os
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.git.status import NO_BASE, UNDER_WAY
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.work import worktree_hooks, worktree_journal, worktrees
+from sot_tui.work import worktree_hooks, worktree_journal
 from sot_tui.work.branches import base_branch, refs
+from sot_tui.work.branches.operations import read_operation
+from sot_tui.work.git_commands.building import is_git_folder
 from sot_tui.work.timed_process import GitReader
 
 NO_REPOSITORY = "no repository"
@@ -48,7 +50,7 @@ class Checkout(NamedTuple):
 
     def read_operation(self) -> str:
         """Return the git operation that is under way, such as "a rebase", or "". Raises OSError."""
-        return worktrees.detect_git_operation_in_progress(os.listdir(self.git_folder))
+        return read_operation(self.top, self.git_folder)
 
 
 def find_checkout(folder: str, reader: GitReader | None = None) -> Checkout:
@@ -66,6 +68,8 @@ def locate_checkout(folder: str, reader: GitReader) -> Checkout:
         raise RefusedError(HALF_REMOVED)
     if not os.path.isabs(folder) or not os.path.isdir(folder):
         raise RefusedError(NO_FOLDER)
+    if is_git_folder(folder):
+        raise NoRepositoryError(NO_REPOSITORY)
     options = ("--show-toplevel", "--absolute-git-dir", "--git-common-dir")
     try:
         paths = reader.read_output_text("rev-parse", *options).split("\n")
@@ -89,7 +93,7 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
     """
     top, git_folder, common, branch, head, *_ = located
     try:
-        names = os.listdir(git_folder)
+        operation = located.read_operation()
         unfinished = worktree_journal.find_unfinished_operation(common, top, head) if git_folder != common else ""
     except OSError as error:
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
@@ -105,7 +109,6 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         else:
             base = base_branch.BaseBranch(default, refs.HEADS + default)
             related = (base.ref, f"{refs.REMOTES}origin/{default}")
-    operation = worktrees.detect_git_operation_in_progress(names)
     is_main = git_folder == common
     is_submodule = is_main and bool(reader.read_output_text("rev-parse", "--show-superproject-working-tree"))
     lacks_hooks = not is_main and worktree_hooks.is_worktree_missing_hooks(os.path.dirname(common), top)

@@ -9,6 +9,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import registry
 from sot_tui.work import git, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, landed, refs
+from sot_tui.work.branches.operations import read_operation
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.worktrees import UncommittedFileCounts, WorktreeState
 
@@ -62,7 +63,7 @@ def read_worktree_state(
         git_folder = git.find_git_folder(tree.path) or git.read_output(tree.path, "rev-parse", "--absolute-git-dir")
         state = state._replace(
             origin=base_branch.read_worktree_origin(git_folder),
-            operation=worktrees.detect_git_operation_in_progress(os.listdir(git_folder)),
+            operation=read_operation(tree.path, git_folder),
         )
         state = state._replace(shortname=state.shortname or _find_name_before_rename(repo, state))
         state = _add_uncommitted_counts_to_state(repo, state)

@@ -7,6 +7,7 @@ import os
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project, worktrees
+from sot_tui.work.branches.operations import read_operation
 from sot_tui.work.checks.values import CheckInputs
 from sot_tui.work.merges import uncommitted
 from sot_tui.work.project_environment import find_checkout_above
@@ -57,7 +58,7 @@ def read_inputs_again(inputs: CheckInputs) -> CheckInputs:
     )
     if settings.finds_untested:
         facts += (project.UNTESTED_KEY,)
-    operation = worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(inputs.top)))
+    operation = read_operation(inputs.top)
     if operation:
         facts += (operation,)
     files = uncommitted.read_uncommitted_files(inputs.top).fingerprint

@@ -5,11 +5,10 @@ Only the commit that the user was shown is merged, and clean-up removes only wha
 
 from __future__ import annotations
 
-import os
-
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import git, project, remove_worktree, worktrees
+from sot_tui.work import git, project, remove_worktree
+from sot_tui.work.branches.operations import read_operation
 from sot_tui.work.decisions import guard
 from sot_tui.work.merges import (
     build,
@@ -142,7 +141,7 @@ def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: Me
             occupant.in_turn
             for occupant in targets.list_agents_and_shells_in_checkout(source.path, context.list_occupants())
         )
-        or worktrees.detect_git_operation_in_progress(os.listdir(git.find_git_folder(source.path)))
+        or read_operation(source.path)
     ):
         raise build_branch_changed_error(plan.source.branch)
     failed = uncommitted.commit_files(context, source, names, options.commit_message, plan.hooks, verify=options.hooks)

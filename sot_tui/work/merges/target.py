@@ -7,6 +7,7 @@ import os
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.base_branch import find_branch_under_operation
+from sot_tui.work.branches.operations import read_operation
 from sot_tui.work.merges import fast_forward
 from sot_tui.work.merges.inspection import ABSENT_MODE, SUBMODULE_MODE
 
@@ -79,7 +80,7 @@ def inspect_target_checkout(
         return TargetCheckout(top, f"{prefix}, where {working[0]} is working. Try again when its turn has ended")
     if present:
         prefix += f" (used by {present[0].name})"
-    operation = worktrees.detect_git_operation_in_progress(os.listdir(git_folder))
+    operation = read_operation(top, git_folder)
     if operation:
         return TargetCheckout(top, f"{prefix}, where {operation} is under way. Finish or abort it first")
     interrupted = bool(fast_forward.find_interrupted_fast_forward(top, git_folder))
