@@ -18,7 +18,7 @@ from sot_tui.comm import registry
 from sot_tui.work import discard_worktree, git, remove_worktree, side_folders, worktrees
 from sot_tui.work.outcomes import judging, lost_folders, recording
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
-from sot_tui.work.working_copy import teardown
+from sot_tui.work.working_copy import shared_changes, teardown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -76,6 +76,7 @@ def find_reason_to_keep(repo: Repository, state: WorktreeState, terms: RemovalTe
         or _find_dependent_worktree(repo, state, terms)
         or remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, terms.ending_rows)
         or (discard_worktree.describe_nested_repository(tree) if terms.discards else "")
+        or shared_changes.find_reason_to_keep(repo.main.path, tree.path)
         or teardown.find_blocker(tree.path, terms.consent.teardown)
     )
 
@@ -94,6 +95,7 @@ def remove(
     if not state.tree.missing:
         before_teardown()
         remove_worktree.tear_down(clock, state.tree.path, terms.consent.teardown)
+    _take_back_setups_additions(repo, state.tree.path)
     common = git.find_common_git_folder(repo.main.path)
     record = _find_record(common, state.tree, is_merged=not terms.discards)
     if terms.discards:
@@ -108,6 +110,14 @@ def remove(
                 recording.record_removal(common, record.id, state.base)
     side_folders.delete_orphans(side_folders.CACHES)
     return result
+
+
+def _take_back_setups_additions(repo: Repository, folder: str) -> None:
+    try:
+        shared_changes.take_back_additions(repo.main.path, folder)
+    except (SotError, OSError) as error:
+        reason = describe_error(error)
+        raise RefusedError(f"a git hook or setting that its set-up added could not be deleted: {reason}") from error
 
 
 def _find_record(common: str, tree: Worktree, *, is_merged: bool) -> TaskRecord | None:
@@ -199,6 +209,7 @@ def discard_lost_task(home: CommHome, repo: Repository, record: TaskRecord) -> R
     tree = next((tree for tree in repo.linked if tree.missing and os.path.realpath(tree.path) == folder), None)
     if tree:
         return remove(home.clock, repo, read_state(home, repo, tree), RemovalTerms(discards=True))
+    _take_back_setups_additions(repo, folder)
     try:
         has_work = discard_worktree.discard_pruned_task(repo, record)
     except OSError as error:

@@ -1,6 +1,6 @@
 """Folders outside a project that serve one repository or worktree, and are deleted once that is gone.
 
-They hold nothing of the user's. They do not lie in `.git`, where Claude Code's sandbox takes a new link for an attack.
+They hold nobody's work. They do not lie in `.git`, where Claude Code's sandbox takes a new link for an attack.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ SCRATCH = "scratch"
 """The kind of side folder that holds a repository's scratch worktree."""
 CACHES = "caches"
 """The kind that holds what one worktree's tools have stored."""
+SHARED_GIT = "shared-git"
+"""The kind that holds what set-ups have done to a repository's git hooks and settings."""
 _OWNER_LINK = "repository"
 
 

@@ -13,7 +13,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, ignored_files, project, worktrees
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.shell.running import COMMANDS_VARIABLE
-from sot_tui.work.working_copy import approval, disposable, environment, isolation
+from sot_tui.work.working_copy import approval, disposable, environment, isolation, shared_changes
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
@@ -57,7 +57,8 @@ def run_setup(
     for warning in ignored_files.copy_project_files(ignored_files.find_source_checkout(top), top):
         _print(warning)  # the settings may be newer than the worktree
     _print(f"Setting up: {command}")
-    with disposable.record_new_files(top):
+    main = git.find_repository(top).main.path
+    with disposable.record_new_files(top), shared_changes.undoing_changes(main, top, _print):
         code = run(*prepare_command(command, environ, top))
     if not code:
         with suppress(FileNotFoundError):
@@ -71,7 +72,8 @@ def build_command_prefix(top: str) -> tuple[str, ...]:
 
 
 def _print(text: str) -> None:
-    os.write(2, f"{sanitize_line(text, len(text) + 1)}\n".encode("utf-8", "replace"))
+    with suppress(OSError):  # the terminal may have been closed
+        os.write(2, f"{sanitize_line(text, len(text) + 1)}\n".encode("utf-8", "replace"))
 
 
 def _report_state(state: str) -> None:
@@ -96,7 +98,23 @@ def _set_up_in_terminal(top: str) -> int:
     return code
 
 
+def _exit_cleanly_when_stopped() -> None:
+    """Let a set-up's changes be undone even if its agent is ended meanwhile."""
+    import signal  # noqa: PLC0415  (slow to import)
+
+    stop_signals = (signal.SIGHUP, signal.SIGTERM)
+
+    def exit_once(number: int, _frame: object) -> None:
+        for other in stop_signals:
+            signal.signal(other, signal.SIG_IGN)
+        sys.exit(128 + number)
+
+    for number in stop_signals:
+        signal.signal(number, exit_once)
+
+
 if __name__ == "__main__":
+    _exit_cleanly_when_stopped()
     try:
         sys.exit(_set_up_in_terminal(sys.argv[1]))
     except (SotError, OSError) as error:
