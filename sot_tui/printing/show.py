@@ -21,7 +21,7 @@ from sot_tui.printing.snapshot import open_dashboard_state
 from sot_tui.screens.merges.obstacle_text import describe_way_on
 from sot_tui.screens.results.page import PagePart, TaskPage, lay_out_page
 from sot_tui.screens.widgets.lines import StyledTextSpan
-from sot_tui.verbs.shared import agent_lookup, work_status
+from sot_tui.verbs.shared import agent_lookup, lost_folder, work_status
 from sot_tui.verbs.shared.console import (
     is_typed_at_terminal,
     print_json,
@@ -73,6 +73,7 @@ def main(argv: list[str]) -> int:
     if code is not None:
         return code
     fleet, line = work_status.find_list_entry(home, args.positionals[0])
+    lost_folder.note_agent(line.agent)
     machine = open_dashboard_state(home, fleet).local
     page = TaskPage()
     asyncio.run(page.read(machine, line, output.measure_terminal().columns))

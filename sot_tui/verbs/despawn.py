@@ -18,6 +18,7 @@ from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.roster import get_roster
+from sot_tui.verbs.shared import lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import is_stderr_visible, print_result, print_stderr, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
@@ -65,9 +66,12 @@ def main(argv: list[str]) -> int:
         agent = None if endpoint else _find_listed_agent(home, name)
         return agent.row.id if agent and agent.row else ""
 
+    listed = _find_listed_agent(home, name) if not endpoint and is_stderr_visible() else None
     caller = identify_caller(home, needs_address=False)
     outcome = despawning.despawn_agent(home, os.environ, caller, operands[0], endpoint, listed_row=find_listed_row)
     code = report_spawn_outcome(outcome)
+    if listed:
+        lost_folder.note_agent(listed)
     if code is not ExitCode.OK and not endpoint and is_stderr_visible():
         print_stderr(*_suggest_full_names(home, name, ""))
     return code

@@ -13,7 +13,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import as_json, explanation, labels
 from sot_tui.fleet.reading.format_warnings import add_log_warnings
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot, lost_folder
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.verbs.shared.screen_reasons import fetch_screen_reasons
 from sot_tui.verbs.worktree.changes import add_git_status_to_agents_json
@@ -48,6 +48,7 @@ def main(argv: list[str]) -> int:
         agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0], first=True)
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}; nothing was explained")
+    lost_folder.note_agent(agent)
     fleet = add_log_warnings(fleet, home, os.environ)
     matches = fetch_screen_reasons(home, fleet.host, agent)
     now = home.clock.now()

@@ -14,7 +14,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.conditions import StartCondition, format_condition, parse_condition
 from sot_tui.verbs.machines import remote_agents
-from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot
+from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot, lost_folder
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
@@ -138,4 +138,7 @@ def _find_recipient(
     fleet = fleet_snapshot.read_all_agent_states(home)
     if fleet is None:
         raise RefusedError("nothing was sent")
-    return engine, agent_lookup.resolve_agent(home, fleet, name).id
+    agent = agent_lookup.resolve_agent(home, fleet, name)
+    if not agent.is_resting:  # the engine refuses to resume one without its folder, and says the same
+        lost_folder.note_agent(agent)
+    return engine, agent.id

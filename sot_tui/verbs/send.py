@@ -10,7 +10,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.caller import handle_spelling, identity, routes
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.verbs.shared import addressing
+from sot_tui.verbs.shared import addressing, lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 
@@ -115,6 +115,7 @@ def _send_direct_message(
         report_failure(f"FAILED -> {target}: {refused.message}")
         return False
     listed = handle_spelling.resolve_handle_spelling(home, snapshot, f"@{exact}")
+    lost_folder.note_address(snapshot, listed)
     is_local = listed.lower().endswith(f"-{names.build_handle_host_suffix(caller.handle_host).lower()}")
     if exact == listed or is_local or not os.path.lexists(paths.hosts_file_path(os.environ)):
         return _deliver_to_handle(home, caller, listed, body)

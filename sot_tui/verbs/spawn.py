@@ -12,7 +12,7 @@ from sot_tui.caller import spawning
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines import remote_spawn
-from sot_tui.verbs.shared import attaching
+from sot_tui.verbs.shared import attaching, lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import (
     is_stderr_visible,
@@ -118,6 +118,8 @@ def _spawn_here(home: CommHome, request: spawning.SpawnRequest) -> ExitCode:
         start_service_for_person(home)
     caller = identify_caller(home, needs_address=False)
     code = report_spawn_outcome(spawning.spawn_agent(home, os.environ, caller, request))
+    if code is not ExitCode.OK and not request.endpoint:
+        lost_folder.note_folder(request.folder)
     if code is ExitCode.OK and is_read_by_person():
         print_stderr("To work with it, open the dashboard: sot-tui. To follow it from here: sot-tui list")
     return code

@@ -10,13 +10,12 @@ import shlex
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.git.task_records import read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_worktree_name
 from sot_tui.work import git, new_worktree, remove_worktree, worktree_journal, worktrees
 from sot_tui.work.branches import landed, refs
 from sot_tui.work.merges import target as targets, uncommitted
-from sot_tui.work.outcomes import lost_folders, recording
+from sot_tui.work.outcomes import lost_folders, recording, way_back
 
 if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecord
@@ -159,14 +158,14 @@ def _without(repo: Repository, tree: Worktree) -> Repository:
 def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.NewWorktree:
     """Recreate the deleted or discarded worktree of that name, with its uncommitted files. Raises SotError, OSError."""
     common = git.find_common_git_folder(folder)
-    lost = lost_folders.find_lost_task(common, shortname)
+    lost = lost_folders.find_lost_task(common, shortname, base)
     if lost:
         return lost_folders.restore_folder(common, lost)
     pattern = f"{landed.DISCARDED_REFS}/{worktrees.branch_name_for_worktree(shortname)}/"
     options = ("--count=1", "--sort=-committerdate", "--format=%(refname) %(objectname) %(subject)")
     newest = git.read_output(folder, "for-each-ref", *options, pattern)
     if not newest:
-        names = worktrees.join_names_with_limit(_list_restorable_names(common))
+        names = worktrees.join_names_with_limit(_list_restorable_names(folder))
         others = f". These can be restored: {names}" if names else ""
         raise RefusedError(
             f"no worktree named {shortname} was deleted or discarded in this project; nothing was made{others}"
@@ -181,11 +180,10 @@ def restore_worktree(folder: str, shortname: str, base: str) -> new_worktree.New
     return worktree
 
 
-def _list_restorable_names(common: str) -> list[str]:
+def _list_restorable_names(folder: str) -> list[str]:
     """Return the names of the deleted worktrees, and then those of the discarded ones, newest first."""
-    records = read_task_records(common)
-    lost = [record.name for record in records if record.has_kept_work and lost_folders.is_lost(records, record)]
+    lost = [way.record.name for way in way_back.list_ways_back(git.find_repository(folder)) if way.record.origin]
     prefix = f"{landed.DISCARDED_REFS}/{worktrees.BRANCH_PREFIX}"
-    listing = git.read_output(common, "for-each-ref", "--sort=-committerdate", "--format=%(refname)", prefix)
+    listing = git.read_output(folder, "for-each-ref", "--sort=-committerdate", "--format=%(refname)", prefix)
     discarded = (ref.removeprefix(prefix).rpartition("/")[0] for ref in listing.split())
     return list(dict.fromkeys((*reversed(lost), *discarded)))

@@ -16,7 +16,7 @@ from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import registry
 from sot_tui.work import discard_worktree, git, remove_worktree, side_folders, worktrees
-from sot_tui.work.outcomes import judging, lost_folders, recording
+from sot_tui.work.outcomes import judging, lost_folders, recording, unrecorded
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 from sot_tui.work.working_copy import shared_changes, teardown
 
@@ -211,7 +211,7 @@ def discard_lost_task(home: CommHome, repo: Repository, record: TaskRecord) -> R
         return remove(home.clock, repo, read_state(home, repo, tree), RemovalTerms(discards=True))
     _take_back_setups_additions(repo, folder)
     try:
-        has_work = discard_worktree.discard_pruned_task(repo, record)
+        has_work = discard_worktree.discard_pruned_task(repo, unrecorded.adopt_record(common, record))
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
     return RemovalResult(lost_folders.format_restore_command(record.name) if has_work else "", "")

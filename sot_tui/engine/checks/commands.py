@@ -19,6 +19,7 @@ from sot_tui.engine.client import (
     StopTries,
 )
 from sot_tui.engine.commands import CommandContext, command_handler
+from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
@@ -50,6 +51,7 @@ async def _read_check_output(context: CommandContext, command: ReadCheckOutput) 
 @command_handler(RunCheck, log=EventTopic.MERGE, rescan=False)
 async def _run_check(context: CommandContext, command: RunCheck) -> CommandOutcome:
     agent = _find_agent(context, command.agent)
+    await refuse_if_folder_is_lost(context.core, agent.work_folder)
     await context.get(CheckService).check_now(agent, find_untested=command.find_untested)
     return CommandOutcome(
         succeeded=True, message=f"{labels.display_name(context.core.fleet, agent)} is checked from now on"

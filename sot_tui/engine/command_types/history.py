@@ -186,6 +186,8 @@ class AlternativeResumeFolders(ResultWithErrorField):
     substitute: str = ""
     """A folder of its own, for use if agents may not be started in the original one."""
     error: str = ""
+    way_back: str = ""
+    """How to get the removed worktree back instead, if git still has its work."""
 
 
 @frozen

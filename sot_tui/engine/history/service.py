@@ -35,6 +35,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.fleet.values import EngineRole, Fleet
 from sot_tui.history import finished, merge_status, search, substitute_folder
@@ -249,9 +250,9 @@ async def _find_folders_to_resume_in(
     context: CommandContext, command: FindAlternativeResumeFolders
 ) -> AlternativeResumeFolders:
     _, repository = await context.in_thread(merge_status.locate_removed_worktree, command.folder)
-    return AlternativeResumeFolders(
-        repository, substitute_folder.make_substitute_folder_path(context.environ, command.past)
-    )
+    substitute = substitute_folder.make_substitute_folder_path(context.environ, command.past)
+    way_back = await context.in_thread(explain_missing_folder, command.folder) if repository else None
+    return AlternativeResumeFolders(repository, substitute, way_back=way_back or "")
 
 
 @command_handler(CreateFolderForResume, rescan=False)

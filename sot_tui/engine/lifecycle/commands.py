@@ -11,6 +11,7 @@ from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.versions import VersionTracker, describe_work, take_snapshot
+from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
@@ -36,8 +37,9 @@ def find_task_agent(context: CommandContext, key: str) -> AgentView:
 
 
 async def _require_snapshot(context: CommandContext, agent: AgentView) -> GitSnapshot:
+    await refuse_if_folder_is_lost(context.core, agent.work_folder)
     if agent.work_folder in context.core.fleet.missing_folders:
-        raise RefusedError("Its folder is gone. Bring that back first, or discard the task in the list")
+        raise RefusedError("Its folder is gone, and git has no unmerged work of it")
     snapshot = await take_snapshot(context.core, agent.work_folder)
     if not snapshot.tree:
         raise RefusedError(f"Git cannot read the files in {agent.work_folder}")

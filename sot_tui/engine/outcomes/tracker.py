@@ -18,6 +18,7 @@ from sot_tui.engine.fleet_events import ServiceFailed
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.lifecycle.versions import VersionTracker
+from sot_tui.engine.outcomes.missing_folders import UnrecordedLosses
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import SHARED_TICK_SECS, wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
@@ -44,6 +45,7 @@ class OutcomeTracker:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
         self._keeper: WorkKeeper | None = None
+        self._losses = UnrecordedLosses()
         self._round = asyncio.Lock()
         self._changed = asyncio.Event()
         self._has_taken_over = False
@@ -119,6 +121,7 @@ class OutcomeTracker:
 
         core = self._core
         self._keeper = self._keeper or WorkKeeper(core.home.clock, core.environ)
+        self._losses.adopt(agents)
         return self._keeper.update(core.fleet, agents, core.get(TaskStore).contents)
 
     async def _take_over(self) -> None:

@@ -24,6 +24,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.fleet_events import LogOnlyEvent
+from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.prompts.attaching import open_attachment_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.waiting_prompts import resolve_condition
@@ -53,7 +54,8 @@ async def _send_prompt(context: CommandContext, command: SendPrompt) -> SendProm
     fleet = context.core.fleet
     agent = get_roster(fleet).find(command.to) if fleet.missing_folders else None
     if agent and agent.is_resting and agent.work_folder in fleet.missing_folders:
-        return command.build_refusal("Its folder is gone, so its agent cannot be resumed. Bring the folder back first")
+        advice = await context.in_thread(explain_missing_folder, agent.work_folder)
+        return command.build_refusal(advice or "Its folder is gone, so its agent cannot be resumed")
     if command.when.kind:
         try:
             when = await resolve_condition(context.core, command.when, await dispatcher.find_agent(command.to))

@@ -27,6 +27,7 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.jobs.runner import JobRunner
 from sot_tui.engine.jobs.worker_process import WorkerLauncher
+from sot_tui.engine.outcomes.missing_folders import refuse_if_folder_is_lost
 from sot_tui.engine.pulls.polling import PullRequestPoller
 from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet.roster import get_roster
@@ -151,6 +152,7 @@ async def _start_pull_request_preview_job(
     context: CommandContext, command: PlanNextPullRequestStep
 ) -> PullRequestJobProgress:
     agent = _find_local_agent(context, command.agent)
+    await refuse_if_folder_is_lost(context.core, agent.work_folder)
     session = agent.session
     request = {
         "task": "plan",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from functools import partial
 
 from sot_tui.agents.definition import expand_home
@@ -31,6 +32,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.git.status import GitStatusService
+from sot_tui.engine.outcomes.missing_folders import explain_missing_folder, refuse_if_folder_is_lost
 from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.reviews.service import ReviewService
 from sot_tui.work.working_copy import isolation, question
@@ -49,7 +51,9 @@ async def _load_review(context: CommandContext, command: LoadReview) -> SavedCod
 
 @command_handler(ReadDiff, rescan=False)
 async def _read_diff(context: CommandContext, command: ReadDiff) -> DiffResult:
-    return await context.get(ReviewService).read_diff(command)
+    result = await context.get(ReviewService).read_diff(command)
+    advice = await context.in_thread(explain_missing_folder, command.folder) if result.error else None
+    return replace(result, error=advice) if advice else result
 
 
 @command_handler(ReadFileLinesForDiff, rescan=False)
@@ -66,6 +70,7 @@ async def _save_review_comment(context: CommandContext, command: SaveReviewComme
 
 @command_handler(RequestReview, log=EventTopic.ROW, rescan=False)
 async def _request_review(context: CommandContext, command: RequestReview) -> CommandOutcome:
+    await refuse_if_folder_is_lost(context.core, command.folder)
     review = await context.get(ReviewerService).request(
         command.folder, command.reviewer, after_check=command.after_check, caller_pid=command.caller_pid
     )

@@ -234,7 +234,7 @@ def validate_and_fill_resume_request(
         return TerminalRequestRefused("no_conversation", "That is no conversation's id")
     if not conversations.can_resume_conversation(definition, past.folder, past.id):
         return TerminalRequestRefused("no_conversation", f"{definition.name} has deleted or archived this conversation")
-    refused = start_checks.check_folder_path_valid(request.root)
+    refused = start_checks.check_start_folder(request.root)
     if refused:
         return refused
     try:

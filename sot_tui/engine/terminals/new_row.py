@@ -66,7 +66,7 @@ def plan_new_terminal(
 ) -> spawning.SpawnPlan | TerminalRequestRefused:
     """Choose the project, label and mail address for a new agent terminal, or return the first reason to refuse it."""
     folder = expand_home(request.root.strip(), environ)
-    refused = start_checks.check_folder_path_valid(folder)
+    refused = start_checks.check_start_folder(folder)
     if refused:
         return refused
     project = identity.find_project(home, {}, folder)

@@ -16,6 +16,7 @@ from sot_tui.base import paths
 from sot_tui.caller import spawning
 from sot_tui.caller.rows import SIDE_SHELL_SUFFIX
 from sot_tui.comm import names
+from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.terminals import launch, sharing, store
 from sot_tui.engine.terminals.environment import agent_accounts, agent_environment
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase, TerminalRequestRefused
@@ -41,7 +42,7 @@ def validate_new_terminal(
 ) -> Row | TerminalRequestRefused:
     """Return the terminal to create, or the first reason to refuse it."""
     environ = shell.call.environ
-    refused = check_folder_path_valid(spec.root) or _check_folder_inside_project(spec)
+    refused = check_start_folder(spec.root) or _check_folder_inside_project(spec)
     if refused:
         return refused
     if spec.beside:
@@ -155,6 +156,13 @@ def check_folder_path_valid(root: str) -> TerminalRequestRefused | None:
     if not os.path.isdir(root):
         return TerminalRequestRefused("not_a_directory", f"project_root is not a directory: {root}")
     return None
+
+
+def check_start_folder(root: str) -> TerminalRequestRefused | None:
+    """Like `check_folder_path_valid`, but for a deleted worktree it asks git for the way back."""
+    refused = check_folder_path_valid(root)
+    advice = explain_missing_folder(root) if refused and root.isprintable() else None
+    return TerminalRequestRefused(refused.code, f"{refused.message}. {advice}") if refused and advice else refused
 
 
 def _check_folder_inside_project(spec: NewTerminalSpec) -> TerminalRequestRefused | None:

@@ -91,7 +91,9 @@ async def _start_agent_resuming_conversation(
     if alternatives.error:
         machine_state.show_error(f"Not started: {alternatives.error}")
         return ""
-    request = await _choose_resume_folder(screen, original, alternatives.repository, worktree_name)
+    request = await _choose_resume_folder(
+        screen, original, alternatives.repository, worktree_name, alternatives.way_back
+    )
     if request is None:
         return ""
     names_before = {entry.identity: entry.name for entry in machine_state.agents_on_this_machine.entries.values()}
@@ -125,7 +127,7 @@ def _describe_renamed_agents(machine_state: MachineState, names_before: Mapping[
 
 
 async def _choose_resume_folder(
-    screen: BaseScreen[None], request: CreateRow, repository: str, worktree_name: str
+    screen: BaseScreen[None], request: CreateRow, repository: str, worktree_name: str, way_back: str
 ) -> CreateRow | None:
     """Find a folder to resume a conversation in that exists, and ask the user what to do if it is in use.
 
@@ -137,6 +139,7 @@ async def _choose_resume_folder(
         lines = (
             ("Was in", _abbreviate_home(screen, request.root)),
             ("Continue in", _abbreviate_home(screen, repository)),
+            *([("Its work", way_back)] if way_back else []),
         )
         if not await screen.push_screen_and_await_result(
             ConfirmDialog(screen.machine_state, "Its worktree was removed", lines, "Continue", focus_confirm=True)

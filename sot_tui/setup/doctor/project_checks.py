@@ -11,7 +11,7 @@ from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.setup import disk_use
 from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding, FindingLevel, ok, warn
 from sot_tui.work import git
-from sot_tui.work.outcomes import lost_folders
+from sot_tui.work.outcomes import way_back
 from sot_tui.work.working_copy import question
 
 _WORTH_FREEING_BYTES = 1_000_000
@@ -33,13 +33,14 @@ def _check_location(top: str) -> list[DoctorFinding]:
 def _check_task_records(top: str) -> list[DoctorFinding]:
     try:
         records = read_task_records(git.find_common_git_folder(top))
+        ways = way_back.list_ways_back(git.find_repository(top))
     except SotError as error:
         return [warn("task records", error.message)]
     findings = [warn("task records", records.damage)] if records.damage else []
-    for record in records:
-        if record.has_kept_work and record.outcome is Outcome.OPEN and lost_folders.is_lost(records, record):
-            fact = f"the folder of {record.title or record.branch} is gone, but git has kept its work"
-            findings.append(warn("task records", fact, lost_folders.format_restore_command(record.name)))
+    for way in ways:
+        if way.record.outcome is Outcome.OPEN:
+            fact = f"the folder of {way.record.title or way.record.branch} {way.fact}"
+            findings.append(warn("task records", fact, way.command))
     return findings
 
 

@@ -15,7 +15,7 @@ from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.questions import wait
 from sot_tui.verbs.send import parse_recipient
-from sot_tui.verbs.shared import addressing
+from sot_tui.verbs.shared import addressing, lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
 
@@ -56,6 +56,7 @@ def main(argv: list[str]) -> int:
     except RefusedError as refused:
         return report_failure(f"FAILED -> {target}: {refused.message}")
     to = handle_spelling.resolve_handle_spelling(home, caller.registry_snapshot, address)
+    lost_folder.note_address(caller.registry_snapshot, to)
     if not names.is_file_safe_handle(to):
         raise RefusedError(names.format_invalid_handle_error(to))
     if to == caller.name:

@@ -27,7 +27,7 @@ from sot_tui.fleet.reading import scan
 from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.machines import remote_agents
-from sot_tui.verbs.shared import agent_lookup
+from sot_tui.verbs.shared import agent_lookup, lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_json, print_result, report_usage_error
 from sot_tui.wire.machines.status import MachineUnreachable
@@ -98,6 +98,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     handle = handle_spelling.resolve_handle_spelling(home, snapshot, address)
     if not names.is_file_safe_handle(handle):
         raise RefusedError(names.format_invalid_handle_error(handle))
+    lost_folder.note_address(snapshot, handle)
     question = None
     own_handle = ""
     if awaits_reply:
@@ -135,6 +136,7 @@ def _create_waiter_by_display_name(home: CommHome, snapshot: registry.Registry, 
         agent = agent_lookup.resolve_agent(home, fleet, name)
     except TaskNotStartedError as error:
         return PlannedTaskWaiter(home, error.task)
+    lost_folder.note_agent(agent)
     if agent.is_registered:
         return AgentWaiter(home, agent.address)
     session = agent.session

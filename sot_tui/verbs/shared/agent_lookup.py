@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.queries import agent_names
-from sot_tui.verbs.shared import fleet_snapshot
+from sot_tui.verbs.shared import fleet_snapshot, lost_folder
 from sot_tui.verbs.shared.console import print_stderr
 
 if TYPE_CHECKING:
@@ -24,7 +24,19 @@ def resolve_agent(home: CommHome, fleet: Fleet, query: str, *, first: bool = Fal
 
     An ambiguous name also raises RefusedError, unless `first` is set to accept the first match.
     """
-    return agent_names.resolve_agent(fleet, fleet_snapshot.read_user_given_agent_names(home), query, first=first)
+    try:
+        return agent_names.resolve_agent(fleet, fleet_snapshot.read_user_given_agent_names(home), query, first=first)
+    except agent_names.UnknownAgentError:
+        refuse_name_of_lost_worktree(query)
+        raise
+
+
+def refuse_name_of_lost_worktree(query: str) -> None:
+    """Raise UnknownAgentError, with the way back, if a name that no agent has is that of a deleted worktree."""
+    name = query.removeprefix("@")
+    advice = lost_folder.describe_name(name)
+    if advice:
+        raise agent_names.UnknownAgentError(f"no agent is called @{name}; {advice}")
 
 
 def find_matching_agents(home: CommHome, fleet: Fleet, name: str) -> list[AgentView]:

@@ -12,7 +12,7 @@ from sot_tui.fleet import labels, overview
 from sot_tui.fleet.queries import agent_names
 from sot_tui.fleet.reading.current import read_fleet, update_engine
 from sot_tui.fleet.roster import get_roster
-from sot_tui.verbs.shared import fleet_snapshot
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
 from sot_tui.work import changes
 
@@ -55,6 +55,8 @@ def with_git_statuses(fleet: Fleet) -> Fleet:
 
 def find_list_entry(home: CommHome, name: str) -> tuple[Fleet, overview.AgentListEntry]:
     """Return the named agent's or task's line of the dashboard, with the fleet that it is from. Raises SotError."""
+    if not os.path.lexists(home.path):
+        agent_lookup.refuse_name_of_lost_worktree(name)
     fleet = _read_fleet(home)
     fleet_snapshot.print_faults(fleet)
     if fleet.are_terminals_unknown:
@@ -63,6 +65,7 @@ def find_list_entry(home: CommHome, name: str) -> tuple[Fleet, overview.AgentLis
     try:
         agent = agent_names.resolve_agent_or_task(fleet, marks, name)
     except agent_names.UnknownAgentError as error:
+        agent_lookup.refuse_name_of_lost_worktree(name)
         if fleet.started_tasks and not LocalEngineClient(home, os.environ).endpoint:
             raise RefusedError(f"the tasks cannot be listed, as {NO_ENGINE}") from error
         raise

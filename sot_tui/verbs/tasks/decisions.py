@@ -9,8 +9,9 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.status.attention import find_proposal
 from sot_tui.verbs.machines.remote_agents import explain_why_caller_is_not_user
-from sot_tui.verbs.shared import agent_lookup, work_status
+from sot_tui.verbs.shared import agent_lookup, lost_folder, work_status
 from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import LocalEngineClient
@@ -53,6 +54,8 @@ class DecisionCommand(NamedTuple):
         tasks = [work_status.find_list_entry(home, name) for name in args.positionals]
         for fleet, line in tasks:
             try:
+                if not (args.has_option("--undo") or find_proposal(fleet, line.agent)):
+                    lost_folder.refuse_agent(line.agent)
                 print_result(sanitize_line(act(engine, fleet, line)))
             except RefusedError as refused:
                 code = report_failure(f"sot-tui {self.verb}: {sanitize_line(refused.message)}")

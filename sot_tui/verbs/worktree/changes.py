@@ -8,7 +8,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.pulls import status_text
-from sot_tui.verbs.shared import agent_lookup, fleet_snapshot, work_status
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot, lost_folder, work_status
 from sot_tui.verbs.shared.console import print_json, report_failure, report_usage_error, write_stdout
 from sot_tui.work import changes, diff, summary
 from sot_tui.work.pulls.tracking import PullRequestTracker
@@ -44,7 +44,8 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return ExitCode.FAILED
     try:
-        folder = agent_lookup.require_local_agent_folder(agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
+        agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
+        folder = agent_lookup.require_local_agent_folder(agent)
     except RefusedError as refused:
         return report_failure(f"FAILED: {refused.message}")
     facts = changes.read_git_snapshot(folder)
@@ -63,7 +64,10 @@ def main(argv: list[str]) -> int:
             note = f"  ({description})" if description else ""
             lines.append(f"{added:>7} {removed:>6}  {file.path}{note}")
         write_stdout("".join(f"{sanitize_line(diff.reveal_hidden_characters(line))}\n" for line in lines if line))
-    return report_failure(f"FAILED: {folder}: {facts.notes[-1]}") if facts.files is None else ExitCode.OK
+    if facts.files is None:
+        reason = lost_folder.describe_folder(folder) or facts.notes[-1]
+        return report_failure(f"FAILED: {folder}: {reason}")
+    return ExitCode.OK
 
 
 def add_git_status_to_agents_json(home: CommHome, agents: list[dict[str, Any]]) -> None:

@@ -19,7 +19,7 @@ from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.worktree import status
 from sot_tui.work import discard_worktree, git, project, removal, remove_worktree, worktree_journal, worktrees
-from sot_tui.work.outcomes import lost_folders
+from sot_tui.work.outcomes import lost_folders, way_back
 from sot_tui.work.pulls import tracking
 from sot_tui.work.working_copy import approval
 
@@ -125,12 +125,13 @@ def _free_disk_space(args: options.ParsedArgs) -> int:
 def _clean_unlisted_worktree(repo: git.Repository, name: str, args: options.ParsedArgs) -> ExitCode:
     """Deal with a name for which git lists no worktree. It may be a task's whose folder was deleted and pruned."""
     try:
-        record = lost_folders.find_lost_task(git.find_common_git_folder(repo.main.path), name)
-        if record is None:
-            raise RefusedError(f"there is no worktree {name}; `sot-tui worktree-status` lists them")
-        if not args.has_option("--discard"):
-            print_result(f"kept {name}: {lost_folders.describe_way_back(name)}")
+        way = None if args.has_option("--discard") else way_back.find_way_back_by_name(name)
+        if way:
+            _report_lost_folder(name, way, is_named=True)
             return ExitCode.FAILED
+        record = lost_folders.find_lost_task(git.find_common_git_folder(repo.main.path), name)
+        if record is None or not args.has_option("--discard"):
+            raise RefusedError(f"there is no worktree {name}; `sot-tui worktree-status` lists them")
         if args.has_option("--dry-run"):
             print_result(f"would discard the work of {name}")
             return ExitCode.OK
@@ -142,6 +143,16 @@ def _clean_unlisted_worktree(repo: git.Repository, name: str, args: options.Pars
     if restore:
         print_result(f"  to get its work back: {restore}")
     return ExitCode.OK
+
+
+def _report_lost_folder(name: str, way: way_back.WayBack, *, is_named: bool) -> None:
+    print_result(f"kept {name}: {way.describe()}")
+    if is_named and way.record.origin:
+        _suggest_discarding(way.record.name)
+
+
+def _suggest_discarding(name: str) -> None:
+    print_stderr(f"If you do not want that work: sot-tui worktree-clean --discard {name}")
 
 
 def _list_names(repo: git.Repository, state: WorktreeState) -> set[str]:
@@ -157,6 +168,10 @@ def _remove_or_keep_worktrees(
     discard = args.has_option("--discard")
     dry = args.has_option("--dry-run")
     ignored = args.has_option("--ignored")
+    ways = {} if discard else {way.folder: way for way in way_back.list_ways_back(repo, wanted)}
+    pruned = ways.keys() - {os.path.realpath(tree.path) for tree in repo.linked}
+    for folder in () if wanted else sorted(pruned):
+        _report_lost_folder(folder, ways[folder], is_named=False)
     remaining = {state.tree.path: state for state in states}
     for state in worktrees.sort_for_removal(states):
         if wanted and _list_names(repo, state).isdisjoint(wanted):
@@ -164,14 +179,15 @@ def _remove_or_keep_worktrees(
         others = None if discard else remaining.values()
         terms = removal.RemovalTerms(discard, deletes_ignored=ignored, is_named=bool(wanted), cwd=cwd, others=others)
         reason = _remove_worktree_and_branch(repo, state, terms, dry=dry)
-        if reason and state.tree.missing and not discard and (lost := lost_folders.find_lost_task_in(state.tree.path)):
-            _, record = lost
-            reason = lost_folders.describe_way_back(record.name) if record.has_kept_work else reason
-        if reason:
+        way = ways.get(os.path.realpath(state.tree.path))
+        if reason and way:
+            _report_lost_folder(state.tree.path, way, is_named=bool(wanted))
+            kept_any = True
+        elif reason:
             print_result(f"kept {state.tree.path}: {reason}")
             kept_any = True
             if wanted and reason == worktrees.describe_uncommitted_or_unmerged_work(state):
-                print_stderr(f"If you do not want that work: sot-tui worktree-clean --discard {state.shortname}")
+                _suggest_discarding(state.shortname)
         else:
             del remaining[state.tree.path]
             repo = repo._replace(linked=tuple(tree for tree in repo.linked if tree != state.tree))

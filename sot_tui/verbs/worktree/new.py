@@ -83,6 +83,8 @@ def main(argv: list[str]) -> int:
             identity.get_working_folder(), operands[0], values.get("--base", "")
         )
     except SotError as error:
+        if isinstance(error, new_worktree.NameTakenError):
+            return report_failure(f"{_PREFIX} {error.message}{_describe_lost_namesake(operands[0])}")
         return report_failure(f"{_PREFIX} {error.message}")
     print_stderr(*(f"{_PREFIX} {warning}" for warning in warnings))
     print_result(f"made {path} on {worktrees.branch_name_for_worktree(operands[0])}, from {base}")
@@ -128,6 +130,13 @@ def _find_usage_error(args: options.ParsedArgs, operands: Sequence[str], agent_a
     if agent_args and (args.has_option(_NO_ROW) or agent == catalog.SHELL.key):
         return "no agent is started, so nothing takes the arguments after --"
     return ""
+
+
+def _describe_lost_namesake(shortname: str) -> str:
+    from sot_tui.work.outcomes import way_back  # noqa: PLC0415  (only needed after a failure)
+
+    way = way_back.find_way_back_by_name(shortname)
+    return f"; {way.describe()}" if way else ""
 
 
 def _restore_worktree(shortname: str, base: str) -> int:

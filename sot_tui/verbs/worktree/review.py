@@ -10,7 +10,7 @@ from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet.status import reviews
-from sot_tui.verbs.shared import agent_lookup, fleet_snapshot
+from sot_tui.verbs.shared import agent_lookup, fleet_snapshot, lost_folder
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
@@ -58,10 +58,12 @@ def main(argv: list[str]) -> int:
     if fleet is None:
         return ExitCode.FAILED
     try:
-        folder = agent_lookup.require_local_agent_folder(agent_lookup.resolve_agent(home, fleet, args.positionals[0]))
+        agent = agent_lookup.resolve_agent(home, fleet, args.positionals[0])
+        folder = agent_lookup.require_local_agent_folder(agent)
         if cancels:
             outcome = engine.run_command("cancel_review", folder=folder)
         else:
+            lost_folder.refuse_agent(agent)
             outcome = engine.run_command("request_review", folder=folder, reviewer=reviewer, after_check=after_check)
         if cancels or after_check:
             print_result(sanitize_line(outcome["sentence"]))

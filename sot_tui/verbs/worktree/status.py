@@ -10,6 +10,7 @@ import os
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -20,7 +21,7 @@ from sot_tui.fleet.reading.current import read_fleet
 from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.work import git, remove_worktree, worktrees
-from sot_tui.work.outcomes import lost_folders
+from sot_tui.work.outcomes import way_back
 
 if TYPE_CHECKING:
     from typing import Any
@@ -60,33 +61,41 @@ def main(argv: list[str]) -> int:
     finished = {agent.address for agent in stopped if agent.is_resting}
     finished &= {handle for state in states for handle in state.live}
     states = exclude_from_live_agents(states, ended)
+    ways = {way.folder: way for way in way_back.list_ways_back(repo)}
     if args.has_option("--json"):
+        print_stderr(*(f"note: {way.describe_with_branch()}" for way in ways.values()))
         entries = [_worktree_as_json(state, cwd, finished) for state in states]
         print_json({"main": repo.main.path, "base": repo.main.branch or repo.main.head, "worktrees": entries})
     else:
         agents = from_registry.parse_registry_agents(readable).agents if readable is not None else {}
         starting = {handle for handle, agent in agents.items() if is_newly_registered(agent, Moment(home.clock.now()))}
-        write_stdout(
-            "".join(_format_worktree(state, starting - ended, finished) for state in states)
-            or f"{repo.main.path} has no other worktrees\n"
-        )
+        parts = [
+            _format_worktree(state, starting - ended, finished, ways.pop(os.path.realpath(state.tree.path), None))
+            for state in states
+        ]
+        parts += [_format_pruned_worktree(way) for way in ways.values()]
+        write_stdout("".join(parts) or f"{repo.main.path} has no other worktrees\n")
         if move := describe_move(os.environ, cwd):
             print_stderr(f"{_PREFIX} {move.sentence}. {move.advice}")
     return ExitCode.FAILED if any(state.error for state in states) else ExitCode.OK
 
 
-def _format_worktree(state: worktrees.WorktreeState, starting: set[str], finished: set[str]) -> str:
+def _format_pruned_worktree(way: way_back.WayBack) -> str:
+    location = f"{way.folder}  {way.record.branch}"
+    return f"{sanitize_line(location, len(location) + 1)}\n    {way.describe()}\n"
+
+
+def _format_worktree(
+    state: worktrees.WorktreeState, starting: set[str], finished: set[str], way: way_back.WayBack | None
+) -> str:
     tree = state.tree
     location = f"{tree.path}  {tree.branch or 'no branch'}"
     notes = (
         dict.fromkeys(starting, " (starting)") | dict.fromkeys(finished, " (finished)") | dict.fromkeys(state.live, "")
     )
     agents = "".join(f"  agent @{handle}{notes.get(handle, ' (offline)')}" for handle in state.handles)
-    lost = lost_folders.find_lost_task_in(tree.path) if tree.missing else None
-    if lost:
-        _, record = lost
-        return f"{location}{agents}\n    {lost_folders.describe_way_back(record.name)}\n"
-    return f"{location}{agents}\n    {', '.join(_describe_git_state(state))}\n"
+    description = way.describe() if way else ", ".join(_describe_git_state(state))
+    return f"{location}{agents}\n    {description}\n"
 
 
 def _describe_git_state(state: worktrees.WorktreeState) -> list[str]:

@@ -1,6 +1,7 @@
 """Brings back the work of a task whose worktree was deleted before it landed.
 
 Its last finished turn is under a ref (`turn_refs.py`). Ignored files are not, so they are copied and set up anew.
+If no engine saw a turn, its branch is all there is (`unrecorded.py`).
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from sot_tui.base.git.task_records import Outcome, edit_task_records, read_task_
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, new_worktree, side_folders, tree_edits, worktrees
 from sot_tui.work.branches import base_branch, refs
-from sot_tui.work.outcomes import judging, recording, turn_refs
+from sot_tui.work.outcomes import judging, recording, turn_refs, unrecorded
 from sot_tui.work.outcomes.arrival import WorkArrival, get_origin
 from sot_tui.work.timed_process import GitReader
 
@@ -30,15 +31,29 @@ def is_lost(records: TaskRecords, record: TaskRecord) -> bool:
     return is_unsettled and judging.locate_worktree(records, record) is judging.Whereabouts.GONE
 
 
-def find_lost_task(common: str, name: str) -> TaskRecord | None:
-    """Return the last task with this short name, if its folder is gone and it has not been merged. Raises SotError."""
+def is_restorable(records: TaskRecords, record: TaskRecord) -> bool:
+    # Discarding a rejected task leaves it rejected, but without work of its own.
+    return is_lost(records, record) and not (record.outcome is Outcome.REJECTED and not record.commit)
+
+
+def find_lost_task(common: str, name: str, base: str = "") -> TaskRecord | None:
+    """Return the last task with this short name, if its folder is gone and it has not been merged. Raises SotError.
+
+    If it has no record, the result is an unsaved one, for which `base` is as in `unrecorded.build_record`.
+    """
     records = read_task_records(common)
     record = next((record for record in reversed(list(records)) if record.name == name), None)
-    # Discarding a rejected task leaves it rejected, but without work of its own.
-    if not (record and is_lost(records, record)) or (record.outcome is Outcome.REJECTED and not record.commit):
-        return None
-    record = judging.judge_task(records, record)
-    return record if is_lost(records, record) else None
+    if record and is_restorable(records, record):
+        record = judging.judge_task(records, record)
+        if is_lost(records, record):
+            return record
+    repo = git.find_repository(common)
+    for top in unrecorded.list_missing_folders(repo):
+        if worktrees.worktree_name_from_path(top, repo.project_path) == name:
+            record = unrecorded.build_record(read_task_records(common), top, base)
+            if record and record.origin:
+                return record
+    return None
 
 
 def find_lost_task_in(folder: str) -> tuple[str, TaskRecord] | None:
@@ -52,16 +67,13 @@ def format_restore_command(name: str) -> str:
     return shlex.join(["sot-tui", "worktree-new", name, "--restore"])
 
 
-def describe_way_back(name: str) -> str:
-    return f"its folder is gone, but git has kept its work; to get it back: {format_restore_command(name)}"
-
-
 def restore_folder(common: str, record: TaskRecord, known_folder: str | None = None) -> new_worktree.NewWorktree:
     """Make a lost task's worktree again, with the files that it had left uncommitted. Raises SotError or OSError.
 
     `known_folder` is where its agent works. Without one, the record is believed only about a usual place.
     """
     repo = git.find_repository(common)
+    record = unrecorded.adopt_record(common, record)
     with edit_task_records(common) as editor:  # so that no half-restored folder is taken for its work
         path = _choose_path(repo, editor.records.get_folder(record), record.name, known_folder)
         with suppress(OSError):
@@ -133,6 +145,10 @@ def _write_files(common: str, record: TaskRecord, git_folder: str, path: str) ->
     head = git.read_output(common, f"--git-dir={git_folder}", "rev-parse", "HEAD")
     tree = find_latest_files(common, record, head)
     warnings = []
+    if not record.commit:
+        tree = git.read_output_or_empty(common, f"--git-dir={git_folder}", "write-tree") or tree  # what was staged
+        base = f"; its base is {record.target}" if record.target else ""
+        warnings.append(f"only its branch was kept, so files that were never added to git are not back{base}")
     if tree is None:
         warnings.append(
             f"its branch has changed since its last turn, whose files are in {turn_refs.get_prefix(record)}"

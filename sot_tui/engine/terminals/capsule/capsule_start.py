@@ -22,6 +22,7 @@ from sot_tui.agents import conversations
 from sot_tui.base import paths, processes
 from sot_tui.base.errors import describe_error
 from sot_tui.base.text import sanitize_line
+from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.terminals.capsule import capsule_protocol
 
 if TYPE_CHECKING:
@@ -97,7 +98,7 @@ def start_capsule_process(disk: Disk, request: CapsuleStartRequest) -> CapsuleSt
             start_new_session=True,
         )
     except (OSError, ValueError) as error:
-        return CapsuleStartFailure(describe_error(error))
+        return CapsuleStartFailure(explain_missing_folder(request.root) or describe_error(error))
     try:
         stdout, stderr = process.communicate(timeout=START_SECS)
     except subprocess.TimeoutExpired:
