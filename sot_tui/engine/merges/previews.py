@@ -20,6 +20,7 @@ from sot_tui.engine.command_types.merges import (
     UncommittedFile,
     UserConfirmedMergePlan,
 )
+from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.pulls.cache import PullRequestCache
@@ -86,7 +87,7 @@ def preview_merges(
         except planning.NothingToCommitError as error:
             return error.reason
         except SotError as error:
-            return error.message
+            return explain_missing_folder(agent.folder) or error.message
         return "That agent has no folder on this machine"
 
     planned: dict[AgentToMerge, MergePlan] = {}

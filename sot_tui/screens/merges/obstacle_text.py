@@ -36,7 +36,7 @@ def describe_obstacle(fleet: Fleet, line: AgentListEntry) -> str:
     if task.cause is Cause.FOLLOWS_REJECTED:
         return f"It builds on {name_branch(fleet, line.agent, task.detail)}, which you rejected"
     if task.cause is Cause.NO_FOLDER:
-        return "Its folder is gone, and git has kept the work of its last turn"
+        return "Its folder is gone, and git has kept its branch or its last turn"
     return name_tasks_in(fleet, line.agent, f"I{task.reason[1:]}") if task.is_blocked else ""
 
 

@@ -32,7 +32,7 @@ from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
 from sot_tui.fleet.roster import get_roster
 from sot_tui.servers.outcomes import list_servers_with_open_tasks
-from sot_tui.verbs.shared import agent_lookup
+from sot_tui.verbs.shared import agent_lookup, lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
@@ -50,7 +50,7 @@ from sot_tui.work import git
 from sot_tui.work.merges import landing, messages, order, plan as plans, planning, wording
 from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
 from sot_tui.work.merges.upstream import UpstreamFetcher
-from sot_tui.work.outcomes import lost_folders
+from sot_tui.work.outcomes import way_back
 from sot_tui.work.pulls.combined import sending
 from sot_tui.work.pulls.combined.plan import explain_unseen_work
 from sot_tui.work.remove_worktree import RemovalConsent
@@ -366,6 +366,7 @@ class _MergeCommand:
             partial(showing_as_landing, self._home, [agent]),
         )
         try:
+            lost_folder.refuse_agent(agent)
             with self._output_forwarder:
                 return pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
         except RefusedError as error:
@@ -393,15 +394,15 @@ class _MergeCommand:
         return agents
 
     def _warn_of_lost_folders(self, common: str) -> None:
-        for repository, record in filter(None, map(lost_folders.find_lost_task_in, self._fleet.missing_folders)):
-            if repository == common and record.outcome is Outcome.OPEN:
-                print_stderr(f"{_PREFIX} left out {record.branch}: {lost_folders.describe_way_back(record.name)}")
+        for way in filter(None, map(way_back.find_way_back, self._fleet.missing_folders)):
+            if way.records.common == common and way.record.outcome is Outcome.OPEN:
+                print_stderr(f"{_PREFIX} left out {way.describe_with_branch()}")
 
     def _plan_merge(self, agent: AgentView, *, for_request: bool) -> PlannedMerge:
         """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""
         args = self._args
         folder = agent_lookup.require_local_agent_folder(agent)
-        _refuse_if_folder_is_lost(folder)
+        lost_folder.refuse_agent(agent)
         clean = not args.has_option("--keep")
         present = occupants.list_agent_folders_and_activity(
             self._fleet, self._home.clock.now(), labels.get_display_names_by_key(self._fleet)
@@ -532,12 +533,6 @@ class _MergeCommand:
         ended = despawning.despawn_agent(self._home, os.environ, self._caller, row)
         if isinstance(ended, spawning.TerminalCommandFailure):
             raise RefusedError(ended.message)
-
-
-def _refuse_if_folder_is_lost(folder: str) -> None:
-    if lost := lost_folders.find_lost_task_in(folder):
-        _, record = lost
-        raise RefusedError(f"{record.branch}: {lost_folders.describe_way_back(record.name)}")
 
 
 def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOptions, *, ran_commands: bool) -> str:

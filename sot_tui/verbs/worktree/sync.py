@@ -14,6 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.caller import identity, routes
 from sot_tui.comm import registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.verbs.shared import lost_folder
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.work import git, worktree_state
@@ -70,6 +71,7 @@ def _remind_agents_behind_base(home: CommHome, caller: identity.SessionIdentity)
         state = worktree_state.read_worktree_state(repo, tree, snapshot, home.clock.now())
         if state.behind is None:
             print_stderr(f"{_PREFIX} {tree.path} could not be read: {state.error}")
+            lost_folder.note_folder(tree.path)
             code = ExitCode.FAILED
             continue
         if not state.behind:

@@ -16,7 +16,7 @@ from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.merges import prompts
 from sot_tui.work.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.shell.commands import prepare_command
-from sot_tui.work.working_copy import databases, disposable, isolation, ports, question, teardown
+from sot_tui.work.working_copy import databases, disposable, isolation, ports, question, shared_changes, teardown
 from sot_tui.work.working_copy.instruction_files import is_for_agents
 from sot_tui.work.worktrees import join_names_with_limit
 
@@ -148,13 +148,21 @@ class ScratchCommands:
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
             return StepOutcome()
-        outcome = self._run(_SETUP)
+        outcome = self._run_setup_command()
         if outcome.code and settings.generated and not scratch.is_new:  # it may work only in a new worktree
             self._tear_down()
             scratch.delete_untracked_files(keep_generated=False)
             scratch.add_ignored_files_and_submodules()
-            return self._run(_SETUP)
+            return self._run_setup_command()
         return outcome
+
+    def _run_setup_command(self) -> StepOutcome:
+        def tell(sentence: str) -> None:
+            self._context.on_output(os.fsencode(f"\n{sentence}\n"))
+
+        main = self._scratch.plan.repo.main.path
+        with shared_changes.undoing_changes(main, self._scratch.path, tell, keeps_added=False):
+            return self._run(_SETUP)
 
     def _run(self, step: MergeFailureReason) -> StepOutcome:
         """Run a step. One that rewrites tracked files, such as a stale lock file, has not passed what would land."""
