@@ -150,7 +150,7 @@ class BaseBranchFinder:
                 parent_origin = self._read_branch_worktree_origin(parent)
                 parent_origin = parent_origin or worktrees.WorktreeOrigin("", "", origin.fallbacks)
                 below = self._list_dropped_commits(parent.name, parent.commit, parent_origin, "", visited)
-                dropped += refs.select_ancestors(self._reader, below, head)
+                dropped += finder.select_borrowed(below)
         return dropped
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
@@ -239,7 +239,10 @@ class BaseBranchFinder:
         created_at = reflog[-1].commit if reflog else ""
         start = origin.start if origin else created_at
         # The part that this branch is built on is enough, so that later work on the parent does not take it back.
-        for commit in dict.fromkeys(filter(None, (self._reader.read_output_text("merge-base", tip, head), tip))):
+        shared = self._reader.read_output_text("merge-base", tip, head)
+        snapshots = stacked.list_snapshots_in_history(self._reader, parent.name, head) if shared else []
+        built_on = next((commit for commit in snapshots if refs.is_ancestor(self._reader, shared, commit)), shared)
+        for commit in dict.fromkeys(filter(None, (built_on, tip))):
             # A parent without commits of its own would look merged.
             has_work = not start or not refs.is_ancestor(self._reader, commit, start)
             own_branch = parent.name if parent.commit else ""

@@ -20,15 +20,18 @@ from itertools import pairwise
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work.branches import refs, stacked
-from sot_tui.work.branches.landed import MAX_COMPARED_COMMITS
+from sot_tui.work.branches.landed import MAX_COMPARED_COMMITS, SQUASH_TRAILER
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.work.timed_process import GitReader
 
-_COMMIT_LINE = re.compile(r"(?m)^([<>])(\w+) ([\w ]*)\|(.*)$")
-"""A line that `_read_commits` asks for: its side, its id, its parents and its identity."""
+_COMMIT_FORMAT = f"%m%H %P|%at%f|%(trailers:key={SQUASH_TRAILER.removesuffix(': ')},valueonly,separator=%x20)"
+_COMMIT_LINE = re.compile(r"(?m)^([<>])(\w+) ([\w ]*)\|(.*?)\|(.*)$")
+"""A line in that format: the commit's side, id, parents and identity, and the tip that it squashes."""
+_MERGES = re.compile(r"commit \(merge\)|.*: Merge made by")
+"""The reflog actions that make a merge commit."""
 _REWRITES = re.compile(r"commit \(amend\)|(?:rebase|pull)[^:]* \(finish\)")
 """The reflog actions that replace commits with new forms of them."""
 
@@ -37,6 +40,7 @@ class _Commit(NamedTuple):
     parents: tuple[str, ...]
     identity: str
     """As in `ReflogEntry`."""
+    squashed_from: str
     is_on_left: bool
     """In a range `LEFT...RIGHT`, only LEFT has it."""
 
@@ -75,8 +79,7 @@ class DroppedCommitFinder:
         unmerged = {commit: facts for commit, facts in both.items() if facts.is_on_left}
         if not unmerged:
             return []
-        made_here = refs.list_identities_of_commits_made(self._read_reflog())
-        own = {commit for commit, facts in unmerged.items() if facts.identity in made_here}
+        own = self._select_own_commits(unmerged)
         on_parent = {facts.identity for facts in both.values() if not facts.is_on_left}
         is_copied = any(facts.identity in on_parent for facts in unmerged.values())
         if len(own) == len(unmerged) and not is_copied:  # the usual case, which needs no more of git
@@ -89,9 +92,6 @@ class DroppedCommitFinder:
             known_tips.add(self._start)
         past = _read_past(self._reader, parent, known_tips)
 
-        # A lost squash of the branch's own commits is its work too, and must be able to land again.
-        squashes = {past.lost[result].identity for result in map(records.landings.get, own) if result in past.lost}
-        own |= {commit for commit, facts in unmerged.items() if facts.identity in squashes}
         dropped = _walk(unmerged, self._select_inherited_commits(parent.name, unmerged, past) - own) - own
         # Even the branch's own commit is done with if it has landed, and the user has amended or rebased it there.
         landed_as = {commit: records.landings.get(commit, commit) for commit in unmerged}
@@ -101,6 +101,28 @@ class DroppedCommitFinder:
             if result in past.rewritten and past.lost[result].identity in on_parent
         }
         return [commit for commit in unmerged if commit in dropped]
+
+    def select_borrowed(self, commits: Sequence[str]) -> list[str]:
+        """Return those of `commits`, which a task below has as dropped, that this branch has and did not make."""
+        shared = refs.select_ancestors(self._reader, commits, self._head)
+        if not shared:
+            return []
+        own = self._select_own_commits(_read_commits(self._reader, *shared, walks=False))
+        return [commit for commit in shared if commit not in own]
+
+    def _select_own_commits(self, commits: Mapping[str, _Commit]) -> set[str]:
+        """Return the commits that were made on the branch, with their rebased copies and their squashes.
+
+        The branch has such a copy if it has merged its target after a landing, and must be able to land that again.
+        """
+        reflog = self._read_reflog()
+        made_here = refs.list_identities_of_commits_made(reflog)
+        own_tips = {entry.commit for entry in reflog if entry.identity in made_here or _MERGES.match(entry.action)}
+        return {
+            commit
+            for commit, facts in commits.items()
+            if facts.identity in made_here or facts.squashed_from in own_tips
+        }
 
     def _read_reflog(self) -> list[refs.ReflogEntry]:
         if self._reflog is None:
@@ -178,11 +200,12 @@ def _walk(commits: Mapping[str, _Commit], tips: Iterable[str]) -> set[str]:
     return reached
 
 
-def _read_commits(reader: GitReader, *revisions: str) -> dict[str, _Commit]:
+def _read_commits(reader: GitReader, *revisions: str, walks: bool = True) -> dict[str, _Commit]:
     """Read the commits that `git rev-list` selects, newest first. Revisions that git has pruned are ignored."""
-    options = ("--ignore-missing", "--topo-order", "--left-right", "--format=%m%H %P|%at%f", "--stdin")
+    order = "--topo-order" if walks else "--no-walk"
+    options = ("--ignore-missing", order, "--left-right", f"--format={_COMMIT_FORMAT}", "--stdin")
     log = reader.read_output_bytes("rev-list", *options, stdin="\n".join(revisions).encode()).decode(errors="replace")
     return {
-        commit: _Commit(tuple(parents.split()), identity, is_on_left=side == "<")
-        for side, commit, parents, identity in _COMMIT_LINE.findall(log)
+        commit: _Commit(tuple(parents.split()), identity, squashed_from, is_on_left=side == "<")
+        for side, commit, parents, identity, squashed_from in _COMMIT_LINE.findall(log)
     }

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
+from sot_tui.work.git_commands.failures import describe_failure
 from sot_tui.work.merges import dry_run, hooks, inspection, messages, prompts, wording
 from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.merges.plan import MERGE, REBASE, SQUASH
@@ -54,17 +55,8 @@ def build_commit_refused_error(
     if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
         message = "Git does not know who you are. Set user.name and user.email with git config"
     else:
-        message = f"Git refused: {_summarize_git_error(outcome)}"
+        message = "Git refused: " + describe_failure(outcome.output, f"exit {outcome.code}")
     return MergeStoppedError(MergeFailureReason.REJECTED, message, output=outcome.output)
-
-
-def _summarize_git_error(outcome: CommandExitAndOutput) -> str:
-    """Return git's first error, or else its last line, without a prefix such as `fatal: `."""
-    if not outcome.output:
-        return f"exit {outcome.code}"
-    errors = (line for line in outcome.output if line.startswith(("fatal:", "error:")))
-    line = next(errors, outcome.output[-1])
-    return line.split(": ", 1)[-1]
 
 
 class MergeCommitBuilder:

@@ -20,6 +20,7 @@ class OwnCommit(NamedTuple):
     id: str
     subject: str
     is_merge: bool
+    authored_at: str = ""
 
 
 class CommitsToMerge(NamedTuple):
@@ -57,8 +58,10 @@ class CommitsToMerge(NamedTuple):
 
     @property
     def must_be_squashed(self) -> bool:
-        """Whether only a squash keeps another branch's snapshot or dropped commits out of the target's history."""
-        return bool(self.snapshots) or (self.has_borrowed and self.has_merges)
+        """Whether only a squash keeps a snapshot, a dropped commit or a second copy out of the target's history."""
+        # A branch has a commit twice if it has merged the rebased copy, and that landing was then reset away.
+        has_copies = len({(commit.authored_at, commit.subject) for commit in self.own}) < len(self.own)
+        return bool(self.snapshots) or (self.has_merges and (self.has_borrowed or has_copies))
 
 
 def select_commits_to_merge(
@@ -124,9 +127,9 @@ def select_commits_to_merge(
 def read_commits(top: str, ids: Collection[str]) -> tuple[OwnCommit, ...]:
     if not ids:
         return ()
-    args = ("rev-list", "--no-walk=unsorted", "--format=>%H %P>%s", "--stdin")
+    args = ("rev-list", "--no-walk=unsorted", "--format=>%H %at %P>%s", "--stdin")
     log = git.read_output(top, *args, stdin_data="\n".join(ids).encode())
     return tuple(
-        OwnCommit(commit, subject, is_merge=" " in parents)
-        for commit, parents, subject in re.findall(r"(?m)^>(\w+) (.*?)>(.*)", log)
+        OwnCommit(commit, subject, is_merge=" " in parents, authored_at=at)
+        for commit, at, parents, subject in re.findall(r"(?m)^>(\w+) (\d*) (.*?)>(.*)", log)
     )

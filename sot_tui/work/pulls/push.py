@@ -13,6 +13,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import checkout as checkouts, git, project, timed_process, worktrees
 from sot_tui.work.branches import refs
+from sot_tui.work.git_commands.building import build_git_command
 from sot_tui.work.pulls import matching
 from sot_tui.work.pulls.shared_branch import describe_others_work
 
@@ -30,7 +31,6 @@ _TRUE_HISTORY = {"GIT_NO_REPLACE_OBJECTS": "1"}
 """A push ignores `git replace`, so the commands that predict it must too."""
 _CREATES_COMMIT = re.compile(r"commit|cherry-pick|revert|am:|rebase.* \((?:reword|squash|fixup)\)|.*: Merge made by")
 """Reflog messages that record a new commit, as opposed to a move to someone else's."""
-_PUSH_ENV = {"GIT_TERMINAL_PROMPT": "0", "GIT_EDITOR": "true"}
 
 
 class CommitSummary(NamedTuple):
@@ -231,9 +231,9 @@ def push_commit(folder: str, remote: str, commit: str, branch: str, *, replaces:
         options.append(f"--force-with-lease={ref}:{replaces}")
     if not run_hooks:
         options.append("--no-verify")
-    command = ["git", "push", *options, "--", remote, f"{commit}:{ref}"]
+    command, environ = build_git_command(folder, ("push", *options, "--", remote, f"{commit}:{ref}"), as_user=True)
     try:
-        code, out, stderr = timed_process.run_with_timeout(command, folder, _PUSH_ENV, git.WRITE_TIMEOUT_S, b"")
+        code, out, stderr = timed_process.run_with_timeout(command, folder, environ, git.WRITE_TIMEOUT_S, b"")
     except OSError as error:
         raise RefusedError(f"git push did not finish: {error.strerror}") from error
     if code:
