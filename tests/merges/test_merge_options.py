@@ -47,7 +47,7 @@ class MergeCommand:
             (merge.user_check, "explain_why_caller_is_not_user", lambda *_: self.not_user),
             (merge_fleet, "read_fleet", lambda *_, **__: self.fleet),
             (merge.pull_request, "run_pull_request_flow_if_needed", lambda *_: None),
-            (merge.order, "forecast_landing", lambda *_, **__: {}),
+            (merge.order.LandingForecaster, "forecast", lambda *_: {}),
             (planning, "plan_merge", self._plan),
             (landing, "land_tasks", lambda *args: self._act("land", *args)),
             (landing, "rehearse_tasks", lambda *args, run_commands: self._act(f"rehearse {run_commands}", *args)),
@@ -172,7 +172,7 @@ def test_plan_and_result_call_a_task_by_its_title_and_its_branch(repo, command, 
     assert "Merged “Round tax” (wt/a) into main" in command.text
     command.result = MergeResult(ok=False, message="The check failed")
     forecast = LandingForecast(conflicts=("tax.py",), conflicts_with=(str(repo.b),))
-    monkeypatch.setattr(merge.order, "forecast_landing", lambda folders, **_: dict.fromkeys(folders, forecast))
+    monkeypatch.setattr(merge.order.LandingForecaster, "forecast", lambda _, folders: dict.fromkeys(folders, forecast))
     command.run("@a @b")
     assert "“Round tax” (wt/a) conflicts with wt/b in tax.py" in command.text
     assert "“Round tax” (wt/a): The check failed" in command.text

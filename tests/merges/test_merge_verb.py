@@ -202,3 +202,18 @@ def test_next_step_is_named_if_nobody_can_send_the_task(project):
     project.agent("a", {"same": "theirs"})
     project.save(project.work, {"same": "ours"})
     assert "Open the dashboard, or run sot-tui join here" in project.merge("a", "--ask-agent", code=1)
+
+
+def test_plan_and_dry_run_name_the_tasks_that_their_uncommitted_files_will_stop(project):
+    project.agent("a")
+    project.write(project.agent("b"), {"vectors": "1\n"})
+    project.write(project.work, {"vectors": "1\n"})
+    before = project.snapshot()
+    assert "would overwrite vectors" in project.merge("b", "--commit", code=1)
+    assert project.snapshot() == before
+    assert "Merge 2 tasks into main" in project.merge("a", "@b", "--dry-run")
+    for options in (["--dry-run"], []):
+        output = project.merge("a", "@b", "--commit", *options, code=1)
+        assert "Merge 1 task into main" in output
+        assert "1 is left out: wt/b: main is checked out" in output
+    assert (project.work / "a").exists()

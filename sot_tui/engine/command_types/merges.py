@@ -116,6 +116,15 @@ class MergeVariantPreview:
 
 
 @frozen
+class MethodForecast:
+    """What becomes of one branch if all of a landing use one method."""
+
+    method: str
+    forecast: LandingForecast
+    forecast_if_committed: LandingForecast
+
+
+@frozen
 class MergePreview:
     """What merging one agent's branch would do under each combination of options, or why it cannot be merged."""
 
@@ -151,6 +160,8 @@ class MergePreview:
     forecast: LandingForecast | None = None
     """What becomes of this branch in a joint landing. None from released engines, which merge one at a time."""
     forecast_if_committed: LandingForecast | None = None
+    method_forecasts: tuple[MethodForecast, ...] = ()
+    """The same two for each method. Empty from released engines, which only try a plain merge."""
     check_secs: int = 0
     """How long the set-up and check took last time, if that is known."""
     are_commands_approved: bool = False

@@ -16,6 +16,7 @@ from sot_tui.engine.command_types.merges import (
     MergePreview,
     MergeUndoPreview,
     MergeVariantPreview,
+    MethodForecast,
     PreviewMerges,
     UncommittedFile,
     UserConfirmedMergePlan,
@@ -72,7 +73,7 @@ def preview_merges(
         try:
             if agent.folder:
                 ignored = cleanup.list_ignored_files_to_lose(agent.folder) if request.delete_ignored else ()
-                return planning.plan_merge(
+                plan = planning.plan_merge(
                     home,
                     agent.folder,
                     occupants,
@@ -83,6 +84,7 @@ def preview_merges(
                     fetcher=fetcher,
                     for_request=request.for_request,
                 )
+                return planning.foresee_refusals(plan, occupants)
         except planning.NothingToCommitError as error:
             return error.reason
         except SotError as error:
@@ -160,17 +162,30 @@ def _add_request_plans(previews: list[MergePreview], ordered: list[MergePlan]) -
     return [completed.get(preview.agent, preview) for preview in previews]
 
 
+def _list_methods(plan: MergePlan) -> tuple[str, ...]:
+    """Return the methods that a plan is described for. The first is the one that released dashboards assume."""
+    return (plans.SQUASH,) if plan.for_request else (plans.MERGE, plans.SQUASH, plans.REBASE)
+
+
 def _add_forecasts(previews: list[MergePreview], ordered: list[MergePlan]) -> list[MergePreview]:
-    """Say what becomes of each task: once without the agents' uncommitted files, and once with them."""
+    """Say what becomes of each task by each method: once without the agents' uncommitted files, and once with them."""
+    if not ordered:
+        return previews
     names = {item.agent: item.name for item in previews}
-    plans_by_key = {item.agent: plan for item, plan in zip(previews, ordered, strict=True)}
-    plain = committed = order.forecast_landing(plans_by_key, commits_first=False)
-    if any(plan.uncommitted_files for plan in ordered):
-        committed = order.forecast_landing(plans_by_key, commits_first=True)
+    forecaster = order.LandingForecaster(dict(zip(names, ordered, strict=True)))
+    methods = _list_methods(ordered[0])
+    forecasts = {}
+    for method, commits_first in product(methods, (False, True)):
+        options = plans.MergeOptions(method, commit_message="Trial" if commits_first else "")
+        forecasts[method, commits_first] = forecaster.forecast(dict.fromkeys(names, options))
 
     def add_forecast(preview: MergePreview) -> MergePreview:
-        forecast = plain[preview.agent]
-        forecast_if_committed = committed[preview.agent]
+        forecast = forecasts[methods[0], False][preview.agent]
+        forecast_if_committed = forecasts[methods[0], True][preview.agent]
+        by_method = (
+            MethodForecast(method, forecasts[method, False][preview.agent], forecasts[method, True][preview.agent])
+            for method in methods
+        )
         warning, warning_if_committed = (
             f"It{outcome.explain_why_it_stays(names)}" if outcome.stays and not outcome.problem else ""
             for outcome in (forecast, forecast_if_committed)
@@ -179,6 +194,7 @@ def _add_forecasts(previews: list[MergePreview], ordered: list[MergePlan]) -> li
             preview,
             forecast=forecast,
             forecast_if_committed=forecast_if_committed,
+            method_forecasts=tuple(by_method),
             warning=warning,
             warning_if_committed=warning_if_committed,
         )
@@ -207,11 +223,10 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
     shown = _build_confirmation_details(plan, agent)
     commit_message = messages.suggest_commit_subject(plan, shown.subject) if plan.uncommitted_files else ""
     # Every combination is described now, so that the dialog can change an option without planning again.
-    methods = (plans.SQUASH,) if plan.for_request else (plans.MERGE, plans.SQUASH, plans.REBASE)
     commit_messages = ("", commit_message) if commit_message else ("",)
     all_options = (
         plans.MergeOptions(method, clean, commit_message=message)
-        for method, clean, message in product(methods, (True, False), commit_messages)
+        for method, clean, message in product(_list_methods(plan), (True, False), commit_messages)
     )
     has_remote = not plan.is_in_place and bool(git.read_output_or_empty(plan.source.path, "remote"))
     files = _list_files_to_choose_from(plan)
@@ -279,6 +294,7 @@ def _build_error_preview(agent: AgentToMerge, error: str) -> MergePreview:
 
 
 def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> MergeVariantPreview:
+    version = plan.get_version_to_land(options)
     return MergeVariantPreview(
         options.method,
         options.clean,
@@ -289,7 +305,7 @@ def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> Me
         removes_worktree=wording.will_remove_worktree(plan, options),
         blocker=wording.describe_merge_blocker(plan, options),
         fix_prompt=wording.build_unblock_merge_prompt(plan, options),
-        has_conflicts=not plan.result.tree or any(plan.defects),
+        has_conflicts=not version.result.tree or any(version.defects),
         digest=_build_merge_digest(plan, options),
     )
 

@@ -316,7 +316,9 @@ class MergeProposal:
 
     def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
         preview, _, description = merge
-        forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast
+        for_method = next((item for item in preview.method_forecasts if item.method == description.method), None)
+        source = for_method or preview
+        forecast = source.forecast_if_committed if self.commits_leftovers else source.forecast
         if forecast is None:
             # An older engine makes no forecast, so one is built from its warning.
             warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
@@ -324,7 +326,7 @@ class MergeProposal:
         # On conflicts the forecast decides, because it has tried the task on top of the earlier ones.
         if forecast.stays or description.has_conflicts:
             return forecast
-        # The forecast tries a plain merge, so it misses problems that only the chosen method has.
+        # A released engine tries a plain merge, so it misses problems that only the chosen method has.
         return forecast._replace(problem=description.blocker)
 
     @property

@@ -110,7 +110,8 @@ def warn_of_conflicts_between(home: CommHome, folders: Sequence[str], into: str)
                 home, folder, (), into, clean=False, fetcher=fetcher, for_request=True
             )
     names = {folder: plan.source.branch for folder, plan in planned.items()}
-    warnings = list_conflicts_between_requests(order.forecast_landing(planned, commits_first=False), names)
+    forecasts = order.LandingForecaster(planned).forecast(dict.fromkeys(planned, plans.MergeOptions(plans.SQUASH)))
+    warnings = list_conflicts_between_requests(forecasts, names)
     for warning in warnings:
         print_stderr(sanitize_line(f"sot-tui merge: {warning}"))
     if warnings:

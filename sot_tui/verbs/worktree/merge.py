@@ -427,6 +427,7 @@ class _MergeCommand:
         if for_request:
             # In a combined pull request each task is one commit, and `--message` is the text of the request instead.
             choices = choices._replace(method=plans.SQUASH, message="", agent_folder=folder)
+        plan = planning.foresee_refusals(plan, present, may_commit=bool(choices.commit_message))
         warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
         return PlannedMerge(agent, plan, choices, ". ".join(warnings), get_headline(agent, self._home.clock.now()))
 

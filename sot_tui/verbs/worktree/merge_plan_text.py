@@ -78,8 +78,8 @@ def print_merge_plans(
         targets = ", ".join(dict.fromkeys(merge.plan.target for merge in merges))
         method = PULL_REQUEST if merges[0].plan.for_request else merges[0].options.method
         by_folder = {merge.plan.source.path: merge.plan for merge in merges}
-        commits_first = any(merge.options.commit_message for merge in merges)
-        forecasts = order.forecast_landing(by_folder, commits_first=commits_first)
+        options_by_folder = {merge.plan.source.path: merge.options for merge in merges}
+        forecasts = order.LandingForecaster(by_folder).forecast(options_by_folder)
         title = format_landing_title(method, forecasts.values(), targets)
         print_plan(
             add_titles_to_branches(title, titles),

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.pulls.values import CombinedRequest
+    from sot_tui.work.conflicts.replay import ReplayFault
     from sot_tui.work.git import Repository
     from sot_tui.work.merges.commits import CommitsToMerge
     from sot_tui.work.worktrees import Worktree
@@ -112,6 +113,13 @@ class MergePlan(NamedTuple):
     """What the agent has left where the merge does not take it, such as `2 commits on try-redis`."""
     home_machine: str | None = None
     """In a server's copy, the machine whose branch is the real target."""
+    if_committed: MergePlan | None = None
+    """The plan once `uncommitted_files` are committed. `planning.foresee_refusals` sets this and the fields below."""
+    commit_trial_error: str = ""
+    """Why `if_committed` could not be worked out, or ""."""
+    replay_fault: ReplayFault | None = None
+    lacks_identity: bool = False
+    """Git has no name or address for the committer."""
 
     @property
     def is_in_place(self) -> bool:
@@ -179,6 +187,17 @@ class MergePlan(NamedTuple):
     def will_commit_uncommitted_files(self, options: MergeOptions) -> bool:
         """Return whether the agent's uncommitted files are committed before the merge."""
         return bool(options.commit_message and self.uncommitted_files)
+
+    def get_version_to_land(self, options: MergeOptions) -> MergePlan:
+        """Return the plan whose result lands: `if_committed` if the files are committed first and were tried."""
+        if self.if_committed and self.will_commit_uncommitted_files(options):
+            return self.if_committed
+        return self
+
+    def will_create_any_commit(self, options: MergeOptions) -> bool:
+        if self.will_commit_uncommitted_files(options) or self.will_create_merge_or_squash_commit(options):
+            return True
+        return self.replays_commits(options) and bool(self.commits_behind_target)
 
     def explain_refusal(self, options: MergeOptions) -> str | None:
         """Return why the user's own decisions forbid this merge, or None."""

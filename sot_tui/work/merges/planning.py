@@ -16,6 +16,7 @@ from sot_tui.pulls.status_text import describe_pull_request_status
 from sot_tui.work import checkout, copies, git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import stacked
 from sot_tui.work.branches.stray_work import list_stray_work
+from sot_tui.work.conflicts import replay
 from sot_tui.work.decisions.guard import read_clearance
 from sot_tui.work.earlier_changes import find_earlier_changes
 from sot_tui.work.left_out_files import LeftOutFiles
@@ -99,6 +100,62 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
         return plan._replace(keep_reason=keep_reason, keep_reason_if_committed=keep_reason_if_committed)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
+
+
+def foresee_refusals(
+    plan: MergePlan, all_occupants: Sequence[AgentOrShellInFolder], *, may_commit: bool = True
+) -> MergePlan:
+    """Add to a plan that the user will see what a landing only finds out as it commits and builds.
+
+    With `may_commit`, that includes the plan for the uncommitted files.
+    """
+    plan = plan._replace(lacks_identity=_lacks_identity(plan), replay_fault=find_replay_fault(plan))
+    if not (may_commit and plan.uncommitted_files) or plan.working_agent:
+        return plan
+    try:
+        return plan._replace(if_committed=_plan_with_files_committed(plan, all_occupants))
+    except (SotError, OSError) as error:
+        return plan._replace(commit_trial_error=describe_error(error))
+
+
+def _plan_with_files_committed(plan: MergePlan, all_occupants: Sequence[AgentOrShellInFolder]) -> MergePlan:
+    """Plan again as the landing does after its commit. The commit that stands in for that one is on no branch."""
+    top = plan.source.path
+    uncommitted.refuse_if_too_large_to_try(top, plan.uncommitted_files)
+    head = dry_run.commit_tree(top, uncommitted.write_tree(top, plan.uncommitted_files), plan.source.head)
+    if plan.is_in_place:
+        defects = inspection.find_merge_result_defects(top, top, plan.onto, head)
+        return plan._replace(source=plan.source._replace(head=head), defects=defects)
+    onto = plan.upstream.commit if plan.upstream.is_newer else ""
+    work_tree = plan.work_tree._replace(head=head)
+    committed = plan_merge_of_committed_work(work_tree, all_occupants, onto, for_request=plan.for_request)
+    # With the files' names, a prompt about this plan asks the agent to commit first.
+    return committed._replace(
+        upstream=plan.upstream, uncommitted_files=plan.uncommitted_files, replay_fault=find_replay_fault(committed)
+    )
+
+
+def _lacks_identity(plan: MergePlan) -> bool:
+    if plan.config.get("user.name") and plan.config.get("user.email"):
+        return False
+    return not git.run(plan.checkout, "var", "GIT_COMMITTER_IDENT").ok
+
+
+def find_replay_fault(plan: MergePlan) -> replay.ReplayFault | None:
+    """Return why a rebase is certain to fail although the plan has no conflict, or None."""
+    if plan.uses_rerere or plan.for_request:  # git may have a resolution, and a request is squashed
+        return None
+    try:
+        return replay.find_replay_fault(plan.checkout, plan.commits, plan.commits.start, plan.result)
+    except SotError:  # as for a commit without a parent, which is no obstacle to the other methods
+        return None
+
+
+def find_obstacle_in_target(plan: MergePlan, changes: Sequence[inspection.ChangedPath]) -> str:
+    """Return why the target's checkout cannot take changes other than the plan's own, or "". Agents are not counted."""
+    target_tip = read_branch_tip(plan.repo.main.path, plan.target)
+    target_checkout = targets.inspect_target_checkout(plan.repo, plan.target, changes, ())
+    return _ignore_obstacle_from_other_merge(target_checkout, plan.target, target_tip).blocker
 
 
 def _plan_with_upstream(

@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, remove_worktree
+from sot_tui.work.changes import MAX_FILE_BYTES, MAX_FILES
 from sot_tui.work.merges import hooks
 from sot_tui.work.merges.context import run_cancellable_command
 from sot_tui.work.working_copy import disposable
@@ -66,6 +67,16 @@ def fingerprint_files(top: str, names: Sequence[str]) -> str:
             status = os.lstat(f"{top}/{name}")
             digest.update(f"{status.st_size} {status.st_mtime_ns} {status.st_mode}\0".encode())
     return digest.hexdigest()
+
+
+def refuse_if_too_large_to_try(top: str, names: Sequence[str]) -> None:
+    """Raise RefusedError if copying these files into git's objects, only to make a plan, would cost too much."""
+    if len(names) > MAX_FILES:
+        raise RefusedError(f"{len(names):,} files are too many")
+    for name in names:
+        path = f"{top}/{name}"
+        if os.path.lexists(path) and os.lstat(path).st_size > MAX_FILE_BYTES:
+            raise RefusedError(f"{name} is too large")
 
 
 def save_partly_staged_files(tree: Worktree) -> None:

@@ -8,6 +8,7 @@ from enum import Enum, auto
 from sot_tui.base.git.landing import NO_COMMITS, NOT_PUSHED
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
+from sot_tui.work.conflicts.replay import ReplayFault
 from sot_tui.work.merges import prompts
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 from sot_tui.work.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH, MergeOptions
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.inspection import MergeResultDefects
     from sot_tui.work.merges.plan import MergePlan
 
+NO_IDENTITY = "Git does not know who you are. Set user.name and user.email with git config"
 _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
 _MERGE_VERB = ("Merge", "Merged", "into")
 
@@ -91,58 +93,90 @@ def describe_unpushed_commits(plan: MergePlan, ahead: int) -> str:
     return f"{text}, and must pull first" if upstream.has_diverged else text
 
 
+def _build_failed_result(failure: MergeFailureReason, message: str, prompt: str = "") -> MergeResult:
+    return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
+
+
 def find_merge_blocker(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     """Return a failed result if the plan already shows that the merge cannot succeed, or None if it can start.
 
     The result has a `fix_prompt` if the agent can remove the obstacle. A plan "in place" only commits files in the main
     checkout, so it has no branch that could conflict.
     """
-
-    def build_failed_merge_result(failure: MergeFailureReason, message: str, prompt: str = "") -> MergeResult:
-        return MergeResult(ok=False, message=message, fix_prompt=prompt, failure=failure)
-
     if options.method == PULL_REQUEST:
-        return build_failed_merge_result(
+        return _build_failed_result(
             MergeFailureReason.BLOCKED, "A pull request is not a local merge. Use sot-tui merge --pr"
         )
     refusal = plan.explain_refusal(options)
     if refusal:
-        return build_failed_merge_result(MergeFailureReason.BLOCKED, refusal)
+        return _build_failed_result(MergeFailureReason.BLOCKED, refusal)
     commits_first = plan.will_commit_uncommitted_files(options)
     if commits_first and plan.working_agent:
-        return build_failed_merge_result(
+        return _build_failed_result(
             MergeFailureReason.BLOCKED, f"{plan.working_agent} has not finished its turn. Commit when it has"
         )
-    if plan.is_in_place:
-        problem = plan.target_blocker if commits_first else _explain_why_nothing_is_committed(plan)
-        return build_failed_merge_result(MergeFailureReason.BLOCKED, problem) if problem else None
+    blocker = _find_blocker_in_place(plan, options) if plan.is_in_place else _find_blocker_of_branch(plan, options)
+    needs_identity = has_work_to_merge(plan, options) and plan.will_create_any_commit(options)
+    if blocker is None and needs_identity and plan.lacks_identity:
+        return _build_failed_result(MergeFailureReason.REJECTED, NO_IDENTITY)
+    return blocker
+
+
+def _find_blocker_in_place(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    if not plan.will_commit_uncommitted_files(options):
+        return _build_failed_result(MergeFailureReason.BLOCKED, _explain_why_nothing_is_committed(plan))
+    if plan.target_blocker:
+        return _build_failed_result(MergeFailureReason.BLOCKED, plan.target_blocker)
+    defects = plan.get_version_to_land(options).defects
+    if any(defects):
+        return _build_failed_result(MergeFailureReason.UNFIT, describe_merge_result_defects(plan, defects))
+    return None
+
+
+def _find_blocker_of_branch(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
     if plan.commits.reverted:
         message = (
             f"{plan.target} has reverted {pluralize(plan.commits.reverted, 'commit')} of {plan.source.branch}, which "
             f"git would not merge again. Merge {plan.target} into the branch and revert the revert there"
         )
-        return build_failed_merge_result(
-            MergeFailureReason.CONFLICT, message, prompts.build_restore_reverted_work_prompt(plan)
-        )
+        prompt = prompts.build_restore_reverted_work_prompt(plan)
+        return _build_failed_result(MergeFailureReason.CONFLICT, message, prompt)
     if not has_work_to_merge(plan, options):
+        if not plan.uncommitted_files:
+            return None
         message = f"There is nothing to merge until the work in {plan.source.branch} is committed"
-        return (
-            build_failed_merge_result(MergeFailureReason.BLOCKED, message, prompts.build_commit_work_prompt(plan))
-            if plan.uncommitted_files
-            else None
-        )
-    if not commits_first:  # otherwise the new commit may be the fix
-        if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
-            prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
-            return build_failed_merge_result(
-                MergeFailureReason.CONFLICT, describe_conflict(plan, plan.result.conflicts), prompt
-            )
-        if any(plan.defects):
-            prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
-            return build_failed_merge_result(
-                MergeFailureReason.UNFIT, describe_merge_result_defects(plan, plan.defects), prompt
-            )
-    return _find_blocker_in_target_branch(plan, options)
+        return _build_failed_result(MergeFailureReason.BLOCKED, message, prompts.build_commit_work_prompt(plan))
+    if not plan.will_commit_uncommitted_files(options):
+        return find_blocker_in_result(plan, options)
+    # The new commit may be the fix, so the result is judged only with it. A landing looks at the target before that.
+    blocker = _find_blocker_in_target_branch(plan, options)
+    if blocker is None and plan.if_committed:
+        return find_blocker_in_result(plan.if_committed, options)
+    return blocker
+
+
+def find_blocker_in_result(plan: MergePlan, options: MergeOptions) -> MergeResult | None:
+    """Return a failed result if what the plan's commits merge to cannot land, or None."""
+    if not plan.result.tree and not _might_git_resolve_conflicts(plan, options):
+        prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
+        return _build_failed_result(MergeFailureReason.CONFLICT, describe_conflict(plan, plan.result.conflicts), prompt)
+    if any(plan.defects):
+        prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
+        return _build_failed_result(MergeFailureReason.UNFIT, describe_merge_result_defects(plan, plan.defects), prompt)
+    blocker = _find_blocker_in_target_branch(plan, options)
+    if blocker or plan.replay_fault is None or plan.choose_method(options) != REBASE:
+        return blocker
+    message = describe_replay_fault(plan, plan.replay_fault)
+    if plan.replay_fault is ReplayFault.DROPS_CHANGES:
+        return _build_failed_result(MergeFailureReason.BLOCKED, message)
+    prompt = prompts.build_resolve_conflicts_prompt(plan, (), REBASE)
+    return _build_failed_result(MergeFailureReason.CONFLICT, message, prompt)
+
+
+def describe_replay_fault(plan: MergePlan, fault: ReplayFault) -> str:
+    if fault is ReplayFault.DROPS_CHANGES:
+        return f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
+    return f"The commits of {plan.source.branch} conflict when replayed one by one. Merge or squash"
 
 
 def _explain_why_nothing_is_committed(plan: MergePlan) -> str:
@@ -185,8 +219,9 @@ def build_unblock_merge_prompt(plan: MergePlan, options: MergeOptions) -> str:
     obstacle = find_merge_blocker(plan, options)
     if obstacle and obstacle.fix_prompt:
         return obstacle.fix_prompt
-    if not plan.result.tree:
-        return prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, options.method)
+    result = plan.get_version_to_land(options).result
+    if not result.tree:
+        return prompts.build_resolve_conflicts_prompt(plan, result.conflicts, options.method)
     return (
         prompts.build_commit_work_prompt(plan) if plan.uncommitted_files and not (obstacle or plan.is_in_place) else ""
     )
@@ -229,6 +264,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
             PlanFact("Commits", join_names_with_limit(plan.uncommitted_files)),
             PlanFact("Left out", "; ".join(plan.stray_work)),
             *_describe_file_choice(plan),
+            _describe_untried_files(plan, options),
             PlanFact("Hooks", ", ".join(plan.hooks_to_run(options))),
             PlanFact("Skips", "; ".join(list_checks_disabled_by_options(plan, options))),
         ]
@@ -277,7 +313,7 @@ def _list_commands(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     return [
         *(
             PlanFact("Lock file", describe_relocking(lock.path, lock.command), FactRole.COMMAND)
-            for lock in plan.result.lock_files
+            for lock in plan.get_version_to_land(options).result.lock_files
         ),
         PlanFact("Set-up", settings.setup if sets_up else "", FactRole.COMMAND),
         PlanFact("Check", check if settings.check else "Not set, so this work is not tested", FactRole.COMMAND),
@@ -300,6 +336,11 @@ def _describe_file_choice(plan: MergePlan) -> list[PlanFact]:
     ]
 
 
+def _describe_untried_files(plan: MergePlan, options: MergeOptions) -> PlanFact:
+    is_untried = plan.commit_trial_error and plan.will_commit_uncommitted_files(options)
+    return PlanFact("Not tried", f"The uncommitted files: {plan.commit_trial_error}" if is_untried else "")
+
+
 def describe_added_commits(plan: MergePlan, options: MergeOptions) -> tuple[str, str] | None:
     """Return what the target gains, such as `1 commit` and `3 files, +61 -18`, or None if there is no commit yet."""
     if not plan.commit_subjects:
@@ -314,10 +355,12 @@ def describe_added_commits(plan: MergePlan, options: MergeOptions) -> tuple[str,
 def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     """List the facts of a merge that has work to merge, in the order in which they are shown. Many have no text."""
     hooks = plan.hooks_to_run(options)
-    conflicts = "None" if plan.result.tree else join_names_with_limit(plan.result.conflicts)
-    if not plan.result.tree and _might_git_resolve_conflicts(plan, options):
+    version = plan.get_version_to_land(options)
+    result = version.result
+    conflicts = "None" if result.tree else join_names_with_limit(result.conflicts)
+    if not result.tree and _might_git_resolve_conflicts(version, options):
         conflicts += ", unless git resolves them"
-    if plan.result.tree and plan.will_commit_uncommitted_files(options):
+    if result.tree and plan.will_commit_uncommitted_files(options) and not plan.if_committed:
         conflicts += ", not counting the uncommitted files"
     uncommitted = pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
@@ -334,13 +377,14 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
         PlanFact("Stacked", _describe_stacking(plan, options)),
         *(
             PlanFact("Changelog", f"{path}: the entries of both sides are kept", FactRole.SUMMARIZED)
-            for path in plan.result.changelogs
+            for path in result.changelogs
         ),
         PlanFact(
             "Conflicts",
-            conflicts if plan.commit_subjects else "",
-            FactRole.NO_CONFLICTS if plan.result.tree else FactRole.CONFLICTS,
+            conflicts if version.commit_subjects else "",
+            FactRole.NO_CONFLICTS if result.tree else FactRole.CONFLICTS,
         ),
+        _describe_untried_files(plan, options),
         PlanFact("Lands on", _describe_home(plan)),
         PlanFact("Upstream", describe_upstream(plan), FactRole.SUMMARIZED),
         PlanFact("Pulls", pulls if plan.commits.start != plan.onto else ""),

@@ -5,10 +5,15 @@ import tempfile
 import pytest
 
 from sot_tui.work import changes, conflict_forecast
-from sot_tui.work.merges import order
+from sot_tui.work.merges import order, planning
+from sot_tui.work.merges.plan import MergeOptions
 from tests.support.programs import skip_for_missing
 
 pytestmark = pytest.mark.guard
+
+
+def forecast(tasks):
+    return order.LandingForecaster(tasks).forecast(dict.fromkeys(tasks, MergeOptions("merge", commit_message="Rest")))
 
 
 def test_forecast_for_uncommitted_files_reports_a_conflict_or_unknown_and_writes_nothing(repo, monkeypatch):
@@ -68,10 +73,10 @@ def test_any_worktree_may_be_a_tasks_while_the_tasks_are_unknown(repo):
     assert not order.is_left_behind(repo.planned(), [repo.planned()], None)
 
 
-def test_forecast_says_that_a_task_will_not_land_or_cannot_be_tried(repo, monkeypatch):
+def test_forecast_says_that_a_task_will_not_land_or_cannot_be_tried(repo):
     repo.write(repo.b, {"a": "other\n"})
     first = repo.planned()
-    second = repo.planned("b")._replace(uncommitted_files=("a",))
+    second = planning.foresee_refusals(repo.plan(repo.b), ())
     tasks = {
         "first": first,
         "conflicting": second,
@@ -79,11 +84,9 @@ def test_forecast_says_that_a_task_will_not_land_or_cannot_be_tried(repo, monkey
         "unreadable": first._replace(own_base="", checkout=str(repo.root / "gone")),
         "blocked": first._replace(target_blocker="Busy"),
     }
-    _, conflicting, follower, unreadable, blocked = order.forecast_landing(tasks, commits_first=True).values()
+    _, conflicting, follower, unreadable, blocked = forecast(tasks).values()
     assert (conflicting[:2], follower.follows, blocked.problem) == ((("a",), ("first",)), "conflicting", "Busy")
     assert unreadable.untried
-    monkeypatch.setattr(order.changes, "MAX_FILE_BYTES", 1)
-    assert "too large" in order.forecast_landing({"b": second}, commits_first=True)["b"].untried
 
 
 def test_forecast_names_only_the_conflicting_tasks_among_those_that_changed_a_file(repo):
@@ -97,5 +100,5 @@ def test_forecast_names_only_the_conflicting_tasks_among_those_that_changed_a_fi
     repo.commit(repo.main, {"one": lines.replace("end", "main's end")})
     edits = {"apart": "top", "same": "middle", "late": "middle", "behind": "end"}
     tasks = {name: plan_edit(line, name, start) for name, line in edits.items()}
-    forecasts = order.forecast_landing(tasks, commits_first=False)
+    forecasts = forecast(tasks)
     assert [item.conflicts_with for item in forecasts.values()] == [(), (), ("same",), ("main",)]
