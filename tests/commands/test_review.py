@@ -48,7 +48,7 @@ def test_only_the_files_that_were_shown_can_be_accepted(night, person):
     page = person.run("sot-tui show tax")
     assert "+␛[2J0" in page
     assert "since you last looked: tax" in page
-    person.run("sot-tui accept tax")
+    assert "sot-tui merge --accepted" in person.run("sot-tui accept tax")
     assert get_phase(night, "tax") == "accepted"
     assert "is not rejected" in person.fail("sot-tui reject tax --undo")
     person.run("sot-tui accept tax --undo")

@@ -11,7 +11,7 @@ from sot_tui.base.git.landing import LandingForecast
 from sot_tui.caller.spawning import TerminalCommandFailure
 from sot_tui.comm import registry
 from sot_tui.fleet.values import ServiceFailure
-from sot_tui.verbs.worktree import merge, merge_fleet, merge_undo
+from sot_tui.verbs.worktree import merge, merge_fleet, merge_selection, merge_undo
 from sot_tui.work.merges import landing, planning, records, undo
 from sot_tui.work.merges.context import MergeResult
 from tests.merges.prepared import raising
@@ -97,6 +97,7 @@ def test_dry_run_changes_nothing_and_runs_commands_only_on_request(command):
 def test_command_does_nothing_for_an_invalid_request(command, monkeypatch):
     for line in ("@a --squash --rebase", "@a --check --no-check", "@a --into=", "--undo --keep", "--undo @a @b"):
         assert command.run(line) == (2,)
+    assert [command.run(f"--accepted {rest}") for rest in ("--undo", "--message Hi", "")] == [(2,), (2,), (1,)]
     assert (command.run("--undo @b"), command.run("--passed")) == ((1,), (1,))
     command.undo = command.undo._replace(blocker="It was pushed")
     assert command.run("--undo") == (1,)
@@ -132,7 +133,7 @@ def test_other_task_lands_if_one_of_several_cannot(repo, command, monkeypatch, p
     follower = command.plans[str(repo.b)]._replace(target="wt/c")
     command.plans[str(repo.b)] = follower if problem == "follows another task" else None
     passed = merge.agent_lookup.resolve_agent(repo.home, command.fleet, "b")
-    monkeypatch.setattr(merge, "list_passed_tasks", lambda *_: [passed])
+    monkeypatch.setattr(merge_selection, "list_passed_tasks", lambda *_: [passed])
     assert (command.run("@a --passed"), len(command.tasks)) == ((1, "land"), 1)
 
 
@@ -160,7 +161,7 @@ def test_undo_plan_says_that_the_engine_will_resume_agents_and_the_undo_does_so(
 
 def test_merging_passed_work_says_that_a_task_with_an_unfinished_check_is_left_out(repo, command, monkeypatch):
     checks = {"a": WorkCheck(CheckState.CHECKING, repository=str(repo.git_folder)), "b": WorkCheck(CheckState.CHECKING)}
-    monkeypatch.setattr(merge, "get_current_check", lambda agent, _: checks[agent.address])
+    monkeypatch.setattr(merge_selection, "get_current_check", lambda agent, _: checks[agent.address])
     assert (command.run("--passed"), "left out 1 task whose" in command.text) == ((1,), True)
 
 

@@ -17,6 +17,7 @@ from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
+from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.reviews.status_text import find_git_status
 
@@ -51,13 +52,7 @@ def list_accepted(dashboard: DashboardState) -> list[AgentListEntry]:
     lines = takewhile(
         lambda line: line.sort_key.section <= AgentListSection.ACCEPTED, dashboard.all_agents.entries.values()
     )
-    by_folder: dict[tuple[str, str], AgentListEntry] = {}
-    for line in filter(is_accepted, lines):
-        # Right after the dashboard has opened, most folders are not read yet. Their work must not be left behind.
-        git = find_git_status(dashboard.get_machine(line).fleet, line)
-        if line.has_result and (git.can_merge if git else not has_nothing_to_merge(line)):
-            by_folder.setdefault((line.machine, line.folder), line)
-    return list(by_folder.values())
+    return select_accepted_work(lines, lambda line: find_git_status(dashboard.get_machine(line).fleet, line))
 
 
 def list_marked_or_accepted(state: MachineState) -> list[AgentListEntry]:

@@ -21,6 +21,7 @@ from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.verbs.shared.planned.question import ask
 from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
+from sot_tui.verbs.worktree.merge_usage import SELECTING_OPTIONS
 from sot_tui.work.merges import plan as plans
 from sot_tui.work.merges.context import MergeContext
 
@@ -48,7 +49,7 @@ def merge_on_machine(
         except OSError as error:
             raise RefusedError(describe_error(error)) from error
     code = run_on_remote_machine(machine, ["merge", *argv])
-    if code == ExitCode.FAILED and args.has_option("--passed", "--undo") and not args.positionals:
+    if code == ExitCode.FAILED and args.has_option(*SELECTING_OPTIONS, "--undo") and not args.positionals:
         print_stderr(
             f"note: this ran in the home folder of {machine.name}, and not in its projects. "
             "Name the agents, or run it in a project that you have sent there"

@@ -26,14 +26,15 @@ Examples:
 
 Usage: sot-tui accept @AGENT... [--undo]
 
-It merges nothing. `sot-tui merge` then lands exactly the files that you accepted.
+It merges nothing. `sot-tui merge --accepted` then lands exactly the files that you accepted.
 It refuses if the files have changed since you last saw them, with `sot-tui show` or in the dashboard's review.
 Only you can accept: agents, and shells started from the dashboard, cannot.
 """
+_NEXT_STEP = "To land all accepted work in the project: sot-tui merge --accepted"
 
 
 def main(argv: list[str]) -> int:
-    return DecisionCommand("accept", USAGE, Phase.ACCEPTED, _accept).run(argv)
+    return DecisionCommand("accept", USAGE, Phase.ACCEPTED, _accept, _NEXT_STEP).run(argv)
 
 
 def _accept(engine: LocalEngineClient, fleet: Fleet, line: AgentListEntry) -> str:

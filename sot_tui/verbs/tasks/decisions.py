@@ -11,7 +11,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.verbs.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.verbs.shared import agent_lookup, work_status
-from sot_tui.verbs.shared.console import print_result, report_failure, report_usage_error
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import LocalEngineClient
 
@@ -32,6 +32,8 @@ class DecisionCommand(NamedTuple):
     """The phase that it leads to."""
     decide: Callable[[LocalEngineClient, Fleet, AgentListEntry], str]
     """Decides about one task, and returns what to print. Raises RefusedError."""
+    next_step: str = ""
+    """Printed once at the end, if any task was decided."""
 
     def run(self, argv: list[str]) -> int:
         """Decide about each named task. Exit codes: 0, 1 (one or more were refused), 2 (usage)."""
@@ -51,11 +53,15 @@ class DecisionCommand(NamedTuple):
         code = ExitCode.OK
         # All are looked up first, so that a mistyped name decides nothing.
         tasks = [work_status.find_list_entry(home, name) for name in args.positionals]
+        has_acted = False
         for fleet, line in tasks:
             try:
                 print_result(sanitize_line(act(engine, fleet, line)))
+                has_acted = True
             except RefusedError as refused:
                 code = report_failure(f"sot-tui {self.verb}: {sanitize_line(refused.message)}")
+        if self.next_step and has_acted and not args.has_option("--undo"):
+            print_stderr(self.next_step)
         return code
 
     def _take_back(self, engine: LocalEngineClient, _fleet: Fleet, line: AgentListEntry) -> str:

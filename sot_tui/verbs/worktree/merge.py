@@ -12,27 +12,21 @@ from sot_tui.agents.channels.commit_note import send_commit_notes
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.git.commit_body import add_task
-from sot_tui.base.git.task_records import Outcome
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity, spawning, user_check
 from sot_tui.caller.terminal_control import despawning
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants
-from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
-from sot_tui.fleet.lifecycle.status import list_passed_tasks
-from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.planned.public_text import read_public_texts
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
-from sot_tui.fleet.roster import get_roster
-from sot_tui.servers.outcomes import list_servers_with_open_tasks
-from sot_tui.verbs.shared import agent_lookup
+from sot_tui.verbs.shared import agent_lookup, work_status
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
@@ -41,10 +35,9 @@ from sot_tui.verbs.worktree.asking import return_to_review, send_back_in_order, 
 from sot_tui.verbs.worktree.landing_notice import showing_as_landing
 from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells, read_fleet_or_raise
 from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
+from sot_tui.verbs.worktree.merge_selection import ProjectTasks
 from sot_tui.verbs.worktree.merge_undo import UndoCommand
-from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, find_usage_error
-from sot_tui.wire import endpoints
-from sot_tui.wire.local_engine import NO_ENGINE
+from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, SELECTING_OPTIONS, find_usage_error
 from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
 from sot_tui.work.merges import landing, messages, order, plan as plans, planning, wording
@@ -67,20 +60,23 @@ Examples:
   sot-tui merge @api-wt-login-mac              merge its branch into its base, then clean up
   sot-tui merge @api-wt-login-mac --dry-run    only try it
   sot-tui merge @cart @tax @docs --squash      land several after one check, each as one commit
+  sot-tui merge --accepted                     land all work in this project that you have accepted
   sot-tui merge --passed                       land all work in this project that passed its check
   sot-tui merge --passed --together            send it as one pull request instead
   sot-tui merge api/login@atlas                merge an agent on the machine atlas
   sot-tui --on atlas merge --passed            land here what has passed in this project's copy on atlas
   sot-tui merge --undo                         take back the last landing in this project
 
-Usage: sot-tui merge @AGENT... [--passed] [--merge | --squash | --rebase | --pr] [--into BRANCH] [--message TEXT]
-                     [--commit] [--commit-message TEXT] [--keep] [--check | --no-check] [--no-verify]
-                     [--ask-agent] [--dry-run] [--yes]
+Usage: sot-tui merge @AGENT... [--accepted] [--passed] [--merge | --squash | --rebase | --pr] [--into BRANCH]
+                     [--message TEXT] [--commit] [--commit-message TEXT] [--keep] [--check | --no-check]
+                     [--no-verify] [--ask-agent] [--dry-run] [--yes]
        sot-tui merge @AGENT... --pr [--draft] [--force-with-lease] [--into BRANCH] [--message TEXT]
-       sot-tui merge @AGENT... [--passed] --together [--draft] [--into BRANCH] [--message TEXT] [--commit] [--keep]
+       sot-tui merge @AGENT... [--accepted] [--passed] --together [--draft] [--into BRANCH] [--message TEXT]
+                     [--commit] [--keep]
        sot-tui merge @AGENT... --on-github [--merge | --squash | --rebase] [--keep]
        sot-tui merge --undo [@AGENT] [--dry-run] [--yes]
 
+  --accepted     take the tasks that you have accepted, as M does in the dashboard
   --passed       take the worktrees that passed, with the uncommitted files that they passed with
   --pr           push each branch, and open or update its pull request; --message gives the title and body
   --together     push the checked result of all as one pull request, with one commit for each
@@ -164,6 +160,8 @@ class _MergeCommand:
         has_remote_terminal = bool(os.environ.pop(TERMINAL_VARIABLE, ""))
         self._can_ask = has_remote_terminal or os.isatty(_STDIN)
         self._fleet = read_fleet_or_raise(home, is_brief=False)
+        if args.has_option("--accepted"):  # a task's phase also depends on what git says of its folder
+            self._fleet = work_status.with_git_statuses(self._fleet)
         self._fetcher = UpstreamFetcher()
         self._committing: set[str] = set()
         """The agents whose uncommitted files are committed first."""
@@ -222,12 +220,15 @@ class _MergeCommand:
     def _select_agents(self) -> tuple[dict[str, AgentView], int]:
         """Return the agents to merge, by their folders, with the exit code so far, and set `_committing`.
 
-        Agents whose combined pull request is over are left out. So are those that only `--passed` selects and whose
+        Agents whose combined pull request is over are left out. So are those that were not named and whose
         work is in a pull request already.
         """
         named = [agent_lookup.resolve_agent(self._home, self._fleet, name) for name in self._args.positionals]
-        passed = self._list_passed_agents() if self._args.has_option("--passed") else []
-        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*named, *passed)}
+        passed: list[AgentView] = []
+        accepted: list[AgentView] = []
+        if self._args.has_option(*SELECTING_OPTIONS):
+            passed, accepted = ProjectTasks(self._home, self._fleet, self._args).select()
+        agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*named, *accepted, *passed)}
         if self._args.has_option("--commit", "--commit-message"):
             self._committing = {agent.id for agent in agents.values()}
         else:
@@ -334,7 +335,7 @@ class _MergeCommand:
         ordered = order.order_plans([merge.plan for merge in merges])
         merges = [merges[position]._replace(plan=plan) for position, plan in ordered.items()]
         self._titles = collect_titles_by_branch(self._fleet, merges)
-        if for_request or self._args.has_option("--passed"):
+        if for_request or self._args.has_option(*SELECTING_OPTIONS):
             for merge, reason in self._find_followers_left_behind(merges):
                 message = self._name_tasks_in(f"{merge.plan.source.branch}: {reason}")
                 code = report_failure(f"{_PREFIX} {message}")
@@ -344,7 +345,7 @@ class _MergeCommand:
     def _find_followers_left_behind(self, merges: list[PlannedMerge]) -> list[tuple[PlannedMerge, str]]:
         """Return the tasks that would only be merged into a task that is not among `merges`, each with that reason."""
         # Merging into another task's branch is fine if the user has asked for it, by naming the agent or the target.
-        is_target_implied = self._args.has_option("--passed") and not self._args.has_option("--into")
+        is_target_implied = self._args.has_option(*SELECTING_OPTIONS) and not self._args.has_option("--into")
         task_folders = read_task_folders(self._home, os.environ, self._fleet) if is_target_implied else {}
         all_plans = [merge.plan for merge in merges]
         followers = (merge for merge in merges if order.is_left_behind(merge.plan, all_plans, task_folders))
@@ -370,32 +371,6 @@ class _MergeCommand:
                 return pull_request.run_pull_request_flow_if_needed(self._context, owner, self._args)
         except RefusedError as error:
             return report_failure(f"{_PREFIX} {error.message}")
-
-    def _list_passed_agents(self) -> list[AgentView]:
-        """Return this project's agents that passed their check, and warn of unfinished checks. Raises RefusedError."""
-        common = git.find_common_git_folder(identity.get_working_folder())
-        now = self._home.clock.now()
-        checks = filter(None, (get_current_check(agent, now) for agent in get_roster(self._fleet).listed))
-        unfinished = [check for check in checks if check.repository == common and not check.is_final]
-        if unfinished:
-            noun = "tasks" if len(unfinished) > 1 else "task"
-            print_stderr(f"{_PREFIX} left out {len(unfinished)} {noun} whose check has not ended")
-        self._warn_of_lost_folders(common)
-        for machine in list_servers_with_open_tasks(common):
-            print_stderr(f"{_PREFIX} left out the tasks on {machine}; for those: sot-tui --on {machine} merge --passed")
-        agents = list_passed_tasks(self._fleet, common, now)
-        if not agents and (move := describe_move(os.environ, identity.get_working_folder())):
-            raise RefusedError(f"{move.sentence}. {move.advice}")
-        if not agents and not endpoints.find_running_engine(self._home, os.environ):
-            raise RefusedError(f"No work in this project is known to have passed, since {NO_ENGINE}")
-        if not agents:
-            raise RefusedError("No work in this project is known to have passed. `sot-tui list --json` has the checks")
-        return agents
-
-    def _warn_of_lost_folders(self, common: str) -> None:
-        for repository, record in filter(None, map(lost_folders.find_lost_task_in, self._fleet.missing_folders)):
-            if repository == common and record.outcome is Outcome.OPEN:
-                print_stderr(f"{_PREFIX} left out {record.branch}: {lost_folders.describe_way_back(record.name)}")
 
     def _plan_merge(self, agent: AgentView, *, for_request: bool) -> PlannedMerge:
         """Plan one agent's merge, and choose its method and messages from the options. Raises RefusedError."""

@@ -12,12 +12,14 @@ if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
 
 NO_AGENT_HINT = "If the worktree has no agent, start one there (n in the dashboard; it needs no task)"
+SELECTING_OPTIONS = ("--accepted", "--passed")
+"""These take the tasks of the current project, without naming them."""
 _UNDO_OPTIONS = frozenset({"--undo", "--dry-run", "--yes"})
 
 
 def find_usage_error(args: ParsedArgs) -> str | None:
     """Return the first mistake in the command line, or None if there is none."""
-    has_target = bool(args.positionals) or args.has_option("--undo", "--passed")
+    has_target = bool(args.positionals) or args.has_option("--undo", *SELECTING_OPTIONS)
     are_names_valid = all(map(user_input.parse_handle, args.positionals))
     if not has_target or not are_names_valid:
         return f"name an agent from `sot-tui list`. {NO_AGENT_HINT}"
@@ -47,7 +49,7 @@ def _find_bad_values(args: ParsedArgs) -> Iterator[str]:
     if args.has_option("--message"):
         if args.has_option("--rebase"):
             yield "a rebase keeps the commits' own messages, so it takes no --message"
-        may_be_several = len(args.positionals) > 1 or args.has_option("--passed")
+        may_be_several = len(args.positionals) > 1 or args.has_option(*SELECTING_OPTIONS)
         if may_be_several and not args.has_option("--together"):
             yield "--message is for one agent"
 
