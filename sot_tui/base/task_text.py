@@ -9,7 +9,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Iterator
 OWN_MESSAGE_TAG = "[sot-tui]"
 """Begins a message that the engine has worded, and sends under the user's address."""
 ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
@@ -33,6 +33,22 @@ _SUBJECT_CHARS = 72
 _LONG_SUBJECT_CHARS = 120
 _AFTERTHOUGHT = re.compile(r"[:;] | [-–—] | \(|,? (?:so that|because|instead of) |, (?:so|which|e\.g\.|for example) ")
 """Where a task's main clause ends, such as before "because" in `Fix the login because it hangs`."""
+_SENTENCE_END = re.compile(r"\n|(?<!\be\.g)(?<!\bi\.e)[.?!](?:\s|$)")
+_SUBJECT_SOURCE_CHARS = 1000
+"""How much of a text is searched for its subject."""
+_QUOTATION = re.compile(
+    r"(`+)(?P<code>[^`].*?)\1"
+    r'|(?<!\w)"(?P<double>[^"]*)"'
+    r"|(?<!\w)['‘](?P<single>\S.*?)['’](?!\w)"
+    r"|[“„](?P<curly>.*?)[”“]"
+    r"|«(?P<angled>.*?)»"
+    r"|\((?P<aside>[^()]*)\)",
+    re.DOTALL,
+)
+"""Text in backticks, quotes or parentheses. An apostrophe, as in `user's`, and an inch mark open no quotation."""
+_OPENING_QUOTE = re.compile(r'[`“„«]|(?<!\w)"')
+_MASK = "_"
+_DONE_OPENING = re.compile(r"(?i)^(?:all |task )?(?:done|finished|completed?)(?:[.!:,;]| [-–—]|$)\s*")
 _NUMBERED_STEM_CHARS = 36
 """Leaves room for a number within the 40 characters of a worktree's name."""
 _POLITE_OPENING = re.compile(
@@ -69,8 +85,15 @@ def make_unique(stem: str, taken: Collection[str]) -> str:
 
 
 def make_commit_subject(*texts: str) -> str:
-    """Return a commit's subject from a task's titles and text, the best first. It is never cut: "" if none will do."""
-    subjects = [subject for subject in map(_make_subject, texts) if subject and not subject.endswith("…")]
+    """Return a commit's subject from a task's titles and text, the best first, or "" if none will do.
+
+    It ends only where a sentence or a clause does, and never inside a quotation.
+    """
+    starts = [_strip_opening(text[:_SUBJECT_SOURCE_CHARS]) for text in texts]
+    # A title has lost the backticks that the task's text has, so what one text quotes counts as quoted in all.
+    quotations = {match[match.lastindex or 0] for text in starts for match in _find_quotations(text)}
+    candidates = (_make_subject(text, quotations) for text in starts)
+    subjects = [subject for subject in candidates if subject and not _is_cut_short(subject)]
     for limit in (_SUBJECT_CHARS, _LONG_SUBJECT_CHARS):
         for subject in subjects:
             if len(subject) <= limit:
@@ -78,13 +101,43 @@ def make_commit_subject(*texts: str) -> str:
     return ""
 
 
-def _make_subject(text: str) -> str:
+def make_subject_from_report(report: str) -> str:
+    """Return a commit's subject from the text of a report line, or "" if that only says "Done" or the like."""
+    subject = make_commit_subject(_DONE_OPENING.sub("", report))
+    is_one_word = subject.isascii() and " " not in subject  # some languages have no spaces
+    return "" if is_one_word else subject
+
+
+def _find_quotations(text: str) -> Iterator[re.Match[str]]:
+    """Yield those of the first paragraph. A quote that is still open at its end is no quotation."""
+    return _QUOTATION.finditer(text.partition("\n\n")[0])
+
+
+def _mask_quotations(text: str, quoted_elsewhere: Collection[str] = ()) -> str:
+    """Return a text of the same length, in which nothing that is quoted looks like punctuation."""
+    masked = text
+    for match in _find_quotations(text):
+        start, end = match.span(match.lastindex or 0)
+        masked = masked[:start] + _MASK * (end - start) + masked[end:]
+    for quoted in sorted(quoted_elsewhere, key=len, reverse=True):
+        if any(map(str.isalnum, quoted)):  # a quoted full stop must not hide all the others
+            masked = masked.replace(quoted, _MASK * len(quoted))
+    return masked
+
+
+def _is_cut_short(subject: str) -> bool:
+    """Return whether a subject is from a text that was cut already, as the first line of a longer quotation is."""
+    return subject.endswith("…") or bool(_OPENING_QUOTE.search(_QUOTATION.sub("", subject)))
+
+
+def _make_subject(text: str, quotations: Collection[str]) -> str:
     """Return the first sentence, without its afterthought if it is long. Empty for a slash command."""
-    sentence = re.split(r"\n|(?<!\be\.g)(?<!\bi\.e)[.?!](?:\s|$)", _strip_opening(text), maxsplit=1)[0]
+    end = _SENTENCE_END.search(_mask_quotations(text, quotations))
+    sentence = text[: end.start()] if end else text
     subject = sanitize_line(re.sub(r"(?i),? (?:please|thanks)$|:$", "", " ".join(sentence.split())))
     if subject.startswith("/"):
         return ""
-    afterthought = _AFTERTHOUGHT.search(subject, 20)
+    afterthought = _AFTERTHOUGHT.search(_mask_quotations(subject, quotations), 20)
     if afterthought and len(subject) > _SUBJECT_CHARS:
         subject = subject[: afterthought.start()]
     first_word = subject.partition(" ")[0]

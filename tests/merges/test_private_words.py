@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.commands.person import Person
 from tests.compat.packed_home import wait_for_phases
 from tests.merges.queue_driver import wait_for_batch
 from tests.planned.night import Night, git
@@ -10,6 +11,8 @@ from tests.support.polling import until
 pytestmark = pytest.mark.e2e
 
 WORK = "touch a b c; git add a; git commit -m One; git add b; git commit -m Two"
+REPORT = "SITREP: Done. Parsed `quince. 1` as a rate. The tests pass."
+SUBJECT = "Parsed `quince. 1` as a rate"
 
 
 @pytest.fixture
@@ -73,3 +76,35 @@ def test_combined_request_has_the_planned_text_and_nothing_of_the_conversations(
         assert "To whole cents." in published
         assert "quince" not in published
         assert "All done" not in published
+
+
+def finish_with_answer(night, answer, *names):
+    night.machine.write("answer", answer)
+    for name in names:
+        night.plan(name, f"Work on {name}\nPlease run: touch {name}")
+    night.wait_for(**dict.fromkeys(names, "passed"))
+
+
+@pytest.mark.parametrize("names", [["tax"], ["tax", "vat"]])
+def test_command_commits_the_report_after_showing_it_and_asking(night, machine, names):
+    finish_with_answer(night, REPORT, *names)
+    output = Person(machine.commands, night.project).run("sot-tui merge --passed")
+    shown = [line for line in output.partition("[y/N]")[0].splitlines() if "Commit as" in line]
+    assert [line.endswith(SUBJECT) for line in shown] == [True] * len(names)
+    assert git(night.project, "log", "--no-merges", "--format=%s").splitlines().count(SUBJECT) == len(names)
+
+
+def test_report_is_not_committed_unless_the_user_is_asked(night, machine):
+    finish_with_answer(night, REPORT, "tax", "vat")
+    (preview,) = machine.run_engine_command("plan_merges", agents=[night.lines()["shop/tax"]["handle"]])["previews"]
+    assert (preview["commit_message"], preview["commit_message_if_shown"]) == ("Work on tax", SUBJECT)
+    Person(machine.commands, night.project).run("sot-tui merge tax --commit --yes")
+    machine.run("merge", "vat", "--commit")  # no terminal
+    assert (night.project / "vat").exists()
+    assert "quince" not in read_messages(night.project)
+
+
+def test_question_is_not_proposed_as_a_subject(night, machine):
+    finish_with_answer(night, "SITREP-QUESTION: Shall I use quince for the rate?", "tax")
+    Person(machine.commands, night.project).run("sot-tui merge tax --commit")
+    assert "quince" not in read_messages(night.project)

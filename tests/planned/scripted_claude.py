@@ -63,7 +63,8 @@ class Agent:
                 self.show(state="idle")
                 self.go_on_unasked()
                 return
-        self.log("assistant", "All done.", stop_reason="end_turn")
+        answer = Path.home() / "answer"
+        self.log("assistant", answer.read_text() if answer.exists() else "All done.", stop_reason="end_turn")
         self.show(state="done")
 
     def go_on_unasked(self):

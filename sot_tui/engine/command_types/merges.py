@@ -57,6 +57,8 @@ class UncommittedFile:
     """Whether the file had changes before the agent started."""
     is_shared: bool = False
     """Whether the file has also changed since then, so that it may hold the work of both."""
+    edited_by: tuple[str, ...] = ()
+    """The ids of the agents that are known to have edited it. Others may have done so too."""
 
 
 @frozen
@@ -138,7 +140,7 @@ class MergePreview:
     commit_message: str = ""
     """A suggested message for the uncommitted work."""
     commit_message_if_shown: str | None = None
-    """A better one, from the conversation. It may be used only if the user sees all of it."""
+    """A better one, from the report line or the conversation. It may be used only if the user sees all of it."""
     branches: tuple[str, ...] = ()
     """The local branches that could be the target, most recently changed first."""
     can_open_pull_request: bool = False

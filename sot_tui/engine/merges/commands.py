@@ -43,6 +43,7 @@ from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.planned.public_text import PublicText, read_public_texts
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
+from sot_tui.history.work_in_log import find_editors, read_reported_result
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.pulls.values import RequestEnd
 from sot_tui.work import git, removal, worktrees
@@ -52,6 +53,7 @@ from sot_tui.work.merges.context import MergeFailureReason
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.engine.client import UncommittedFile
     from sot_tui.fleet.values import Fleet
 
 T = TypeVar("T")
@@ -78,6 +80,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         task="plan",
         agents=agents,
         public_texts=await context.in_thread(_read_public_texts, context, command.agents),
+        reports=await context.in_thread(_read_reports, context, command.agents),
         into=command.into,
         delete_ignored=command.delete_ignored,
         files=command.files,
@@ -94,6 +97,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
             passed_with_uncommitted_files=_has_passed_with_uncommitted_files(context, preview),
             doubts=_describe_doubts(context, preview),
             headline=_get_headline(context, preview),
+            files=await _add_editors(context, preview),
         )
         for preview in previews
     ]
@@ -117,6 +121,21 @@ def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
 def _read_public_texts(context: CommandContext, keys: Sequence[str]) -> dict[str, PublicText]:
     agents = filter(None, map(get_roster(context.core.fleet).find, keys))
     return read_public_texts(context.home, context.core.environ, agents)
+
+
+def _read_reports(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:
+    agents = filter(None, map(get_roster(context.core.fleet).find, keys))
+    return {agent.id: read_reported_result(context.home, context.core.environ, agent) for agent in agents}
+
+
+async def _add_editors(context: CommandContext, preview: MergePreview) -> tuple[UncommittedFile, ...]:
+    """Return a main checkout's uncommitted files, each with the agents that are known to have edited it."""
+    if not (preview.shown and preview.files):
+        return preview.files
+    core = context.core
+    names = [file.name for file in preview.files]
+    editors = await context.in_thread(find_editors, context.home, core.environ, core.fleet, preview.shown.folder, names)
+    return tuple(replace(file, edited_by=editors.get(file.name, ())) for file in preview.files)
 
 
 def _get_headline(context: CommandContext, preview: MergePreview) -> str | None:

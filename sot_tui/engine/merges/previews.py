@@ -51,6 +51,8 @@ class AgentToMerge(NamedTuple):
     topics: tuple[str, ...] = ()
     """The agent's titles and the first line of its task. They may be private, so they are only suggested."""
     public_text: PublicText = PublicText()
+    report: str = ""
+    """What the agent has reported as done. It is as private as `topics`."""
 
 
 def preview_merges(
@@ -262,7 +264,11 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
 
 
 def _suggest_subject_from_conversation(agent: AgentToMerge, plan: MergePlan) -> str | None:
-    if agent.public_text.subject or not plan.uncommitted_files:
+    if not plan.uncommitted_files:
+        return None
+    if subject := messages.suggest_subject_from_report(plan, agent.report):
+        return subject
+    if agent.public_text.subject:
         return None
     return messages.suggest_commit_subject(plan, make_commit_subject(*agent.topics))
 

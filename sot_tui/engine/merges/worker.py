@@ -46,8 +46,11 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
         case "plan":
             # Ignore the key "tasks": an earlier release's engine sends the conversations' first prompts in it.
             texts = {key: decode_value(PublicText, text) for key, text in task.get("public_texts", {}).items()}
+            reports = task.get("reports", {})
             agents = [
-                previews.AgentToMerge(key, name, folder, tuple(topics), texts.get(key, PublicText()))
+                previews.AgentToMerge(
+                    key, name, folder, tuple(topics), texts.get(key, PublicText()), reports.get(key, "")
+                )
                 for key, name, folder, *topics in task["agents"]
             ]
             request = PreviewMerges(

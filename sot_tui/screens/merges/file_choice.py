@@ -68,8 +68,21 @@ class FileChoice(TickList):
         if 1 < room < len(path):  # a path's end tells the most
             path = "…" + path[1 - room :]
         name = show.make_sanitized_content(f"[{'x' if file.name in self._ticked else ' '}] {path}")
-        note = "  also has earlier edits" if file.is_shared else "  changed before the agent started"
-        return name + show.make_sanitized_content(note if file.is_earlier else "", "$second")
+        note = self._describe_origin(file)
+        return name + show.make_sanitized_content(f"  {note}" if note else "", "$second")
+
+    def _describe_origin(self, file: UncommittedFile) -> str:
+        editors = filter(None, map(self._machine.find_agent_list_entry, file.edited_by))
+        names = ", ".join(entry.caption_in_folder for entry in editors)
+        notes = []
+        # The warning comes first, because a narrow line loses its end.
+        if file.is_shared:
+            notes.append("also has earlier edits")
+        elif file.is_earlier:
+            notes.append("changed before the agent started")
+        if names:
+            notes.append(f"edited by {names}")
+        return "; ".join(notes)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         file = self._files[event.option_index]

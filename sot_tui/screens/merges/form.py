@@ -161,9 +161,10 @@ class MergeForm(Vertical):
         for preview in wanted:
             if preview.shown and preview.agent not in self._commit_lines:
                 self._suggest_message_that_fits(preview, width)
-                text = show.sanitize(proposal.commit_messages[preview.agent])
+                text = show.sanitize(proposal.get_commit_message(preview.agent))
                 draft = self._open_draft("commit-subject", preview.shown, text)
                 proposal.commit_messages[preview.agent] = draft.text
+                proposal.with_message_field.add(preview.agent)
                 field = TextField(name=preview.agent, compact=True).keep_as(draft)
                 hint = show.SanitizedTextWidget(Content(hint_text), classes="merge-hint")
                 line = _build_labelled_form_row(

@@ -90,8 +90,10 @@ class MergePlanFrame(Vertical):
         )
         status_rows = _show_if_any(self._status, status_text.stylize("$second" if is_busy else "b $error"))
         lines = [show.make_sanitized_content(line, "$second") for line in output]
+        rows = max(2, self.plan_rows - status_rows)
+        self._proposal.subjects_in_summary = {} if lines else plan_text.choose_subjects(self._proposal, width, rows)
         text = Content("\n").join(lines) if lines else plan_text.render_plan(self._proposal, width)
-        self.body.styles.max_height = max(2, self.plan_rows - status_rows)
+        self.body.styles.max_height = rows
         self.body.display = bool(text)
         if text != self._facts.content:
             self._facts.set_content(text)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from sot_tui.base.git.commit_body import simplify_wording
 from sot_tui.base.git.landing import describe_check, list_conflicts_between_requests, summarize_landing
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.overview import quote_title
@@ -51,10 +52,12 @@ def render_plan(proposal: MergeProposal, width: int) -> Content:
     if proposal.hands_over:
         return _render_hand_over(proposal, width)
     commands = _list_command_facts(proposal)
-    request_facts = dict.fromkeys(fact for preview in proposal.previews for fact in preview.request_facts)
-    lines = _render_facts([*commands, *request_facts], width)
+    lines = _render_leading_facts(proposal, width)
     if proposal.is_planned_for_request or not proposal.is_for_single_agent:
         lines += _render_summary(proposal, width)
+        # These come last, so that a long landing pushes no warning out of sight.
+        lines += _render_subjects(proposal, width)
+        lines += _render_reports(proposal, width)
     if not proposal.is_summary:
         for merge in proposal.planned_merges:
             if not proposal.is_for_single_agent:
@@ -62,6 +65,24 @@ def render_plan(proposal: MergeProposal, width: int) -> Content:
             facts = [fact for fact in _list_visible_facts(proposal, merge) if fact not in commands]
             lines += _render_facts(facts, width)
     return _NEWLINE.join(lines)
+
+
+def choose_subjects(proposal: MergeProposal, width: int, rows: int) -> dict[str, str]:
+    """Return the commit subjects, by agent, that a summary can show whole within its first `rows` lines."""
+    if proposal.hands_over or not proposal.is_summary:
+        return {}
+    above = _NEWLINE.join((*_render_leading_facts(proposal, width), *_render_summary(proposal, width)))
+    rows -= len(above.split()) + 1  # and the subjects' heading
+    subjects = {}
+    for merge in _list_landing(proposal):
+        subject = proposal.find_subject_to_show(merge)
+        if not subject:
+            continue
+        height = len(_render_subject(subject, width).split())
+        if height <= min(rows, _MAX_NOTE_LINES):
+            subjects[merge.preview.agent] = subject
+            rows -= height
+    return subjects
 
 
 def do_commands_fit(proposal: MergeProposal, width: int, rows: int) -> bool:
@@ -72,6 +93,11 @@ def do_commands_fit(proposal: MergeProposal, width: int, rows: int) -> bool:
         for label, text in _list_command_facts(proposal)
     ]
     return sum(heights) <= rows and max(heights, default=0) <= _MAX_FACT_LINES
+
+
+def _render_leading_facts(proposal: MergeProposal, width: int) -> list[Content]:
+    request_facts = dict.fromkeys(fact for preview in proposal.previews for fact in preview.request_facts)
+    return _render_facts([*_list_command_facts(proposal), *request_facts], width)
 
 
 def _list_command_facts(proposal: MergeProposal) -> list[tuple[str, str]]:
@@ -175,13 +201,42 @@ def _render_summary(proposal: MergeProposal, width: int) -> list[Content]:
         show.format_with_hanging_indent(f"{count:>3}", text, width, _COUNT_CELLS, _MAX_FACT_LINES, "b")
         for count, text in summary
     ]
-    landing = [merge for merge in merges if not forecasts[merge.preview.agent].stays]
-    notes = _list_notes(proposal, landing)
+    notes = _list_notes(proposal, _list_landing(proposal))
     if proposal.rivals:
         name = _quote_names(proposal)[next(iter(proposal.rivals))]
         key = key_label_for("reply", KeyContext.MERGE)
         notes.insert(0, f"To land {name} too, press {key}: its agent resolves the conflict, and nothing is merged yet")
-    return lines + [_render_paragraph(note, width, _MAX_NOTE_LINES).stylize_before("$second") for note in notes]
+    return lines + [_render_note(note, width) for note in notes]
+
+
+def _list_landing(proposal: MergeProposal) -> list[PlannedMerge]:
+    forecasts = proposal.forecasts
+    return [merge for merge in proposal.planned_merges if not forecasts[merge.preview.agent].stays]
+
+
+def _render_subjects(proposal: MergeProposal, width: int) -> list[Content]:
+    lines = [_render_subject(subject, width) for subject in proposal.subjects_in_summary.values()]
+    return [_render_note("Commits files with these subjects:", width), *lines] if lines else []
+
+
+def _render_subject(subject: str, width: int) -> Content:
+    # Wrapping to one line more than is allowed reveals a subject that would be cut short.
+    return show.format_with_hanging_indent("  -", subject, width, _COUNT_CELLS, _MAX_NOTE_LINES + 1)
+
+
+def _render_reports(proposal: MergeProposal, width: int) -> list[Content]:
+    """Render the report of each task that lands, unless its commit's subject has said all of that."""
+    names = _quote_names(proposal)
+    lines = []
+    for preview, _, _ in _list_landing(proposal):
+        subject = proposal.subjects_in_summary.get(preview.agent, "").replace("`", "")
+        if preview.headline and simplify_wording(preview.headline) != simplify_wording(subject):
+            lines.append(_render_note(f"{names[preview.agent]} reports: {preview.headline}", width))
+    return lines
+
+
+def _render_note(note: str, width: int) -> Content:
+    return _render_paragraph(note, width, _MAX_NOTE_LINES).stylize_before("$second")
 
 
 def _describe_manner(merges: list[PlannedMerge]) -> str:
@@ -195,7 +250,7 @@ def _describe_manner(merges: list[PlannedMerge]) -> str:
 
 
 def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[str]:
-    """Return notes on the tasks that will land: doubts about them, left-out files, removed worktrees, reports."""
+    """Return notes on the tasks that will land: doubts about them, left-out files, removed worktrees."""
     names = _quote_names(proposal)
     notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
     notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
@@ -214,9 +269,7 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     if removed:
         when = "Once it is merged," if proposal.is_planned_for_request else "Then"
         notes.append(f"{when} removes {pluralize(len(removed), 'worktree')}, and ends the agents there")
-    # These come last, so that a long landing pushes no warning out of sight.
-    reported = (merge.preview for merge in landing if merge.preview.headline)
-    return notes + [f"{names[preview.agent]} reports: {preview.headline}" for preview in reported]
+    return notes
 
 
 def _render_paragraph(text: str, width: int, max_lines: int) -> Content:

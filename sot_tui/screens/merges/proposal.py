@@ -56,6 +56,10 @@ class MergeProposal:
     message: str = ""
     commit_messages: dict[str, str] = field(default_factory=dict)
     """The message for each agent's uncommitted work, by the agent's key."""
+    with_message_field: set[str] = field(default_factory=set)
+    """The agents whose entry in `commit_messages` the form has taken over."""
+    subjects_in_summary: dict[str, str] = field(default_factory=dict)
+    """The subjects from conversations that the summary has room to show whole. They replace the default messages."""
     deletes_ignored: bool = False
     """Whether the clean-up may delete ignored files that would otherwise keep a worktree."""
     files: tuple[str, ...] | None = None
@@ -222,6 +226,20 @@ class MergeProposal:
     def can_commit(self, preview: MergePreview) -> bool:
         """Return whether an agent has uncommitted work that this dialog may commit."""
         return bool(preview.shown and preview.shown.uncommitted) and preview.agent not in self.carried
+
+    def get_commit_message(self, agent: str) -> str:
+        if agent in self.with_message_field:
+            return self.commit_messages[agent]
+        return self.subjects_in_summary.get(agent, self.commit_messages[agent])
+
+    def find_subject_to_show(self, merge: PlannedMerge) -> str | None:
+        """Return the subject that the task's uncommitted files get if the summary shows it."""
+        preview = merge.preview
+        if not merge.description.commits_leftovers:
+            return None
+        if preview.agent in self.with_message_field:
+            return self.commit_messages[preview.agent]
+        return preview.commit_message_if_shown
 
     @property
     def can_remove_a_worktree(self) -> bool:
@@ -415,7 +433,7 @@ class MergeProposal:
         message = self.message.strip() if shows_message else ""
         commit_message = ""
         if merge.description.commits_leftovers:
-            commit_message = self.commit_messages[merge.preview.agent].strip()
+            commit_message = self.get_commit_message(merge.preview.agent).strip()
         return UserMergeOptions(
             method=self.methods_by_project[merge.shown.repository],
             clean=self.clean,

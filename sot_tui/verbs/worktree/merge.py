@@ -26,6 +26,8 @@ from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
 from sot_tui.fleet.queries.checkout_agents import list_authors
 from sot_tui.fleet.queries.combined_requests import list_tasks_of_update
+from sot_tui.fleet.roster import get_roster
+from sot_tui.history.work_in_log import find_editors, read_reported_result
 from sot_tui.verbs.shared import agent_lookup, work_status
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
@@ -108,6 +110,7 @@ Run by an agent, it always sends a message from that agent.
 """
 _PREFIX = "sot-tui merge:"
 _MAX_TITLES_IN_QUESTION = 3
+_MAX_EDITED_FILES = 30
 _MAX_ANSWER_BYTES = 1024
 _STDIN = 0
 _STDOUT = 1
@@ -158,7 +161,8 @@ class _MergeCommand:
         # Over ssh, stdin is no terminal, and this variable says that the user has one at the other end. It is removed
         # from the environment, so that the project's check and git's hooks do not inherit it.
         has_remote_terminal = bool(os.environ.pop(TERMINAL_VARIABLE, ""))
-        self._can_ask = has_remote_terminal or os.isatty(_STDIN)
+        can_ask = has_remote_terminal or os.isatty(_STDIN)
+        self._is_asking = can_ask and not args.has_option("--yes", "--dry-run")
         self._fleet = read_fleet_or_raise(home, is_brief=False)
         if args.has_option("--accepted"):  # a task's phase also depends on what git says of its folder
             self._fleet = work_status.with_git_statuses(self._fleet)
@@ -250,6 +254,8 @@ class _MergeCommand:
         """Show the plan, ask once, and land the branches together, or send them in a combined pull request."""
         merges, planning_code = self._plan_merges(agents, for_request=for_request)
         requests = combined_request.plan_requests(merges) if for_request else []
+        if self._will_show_messages(merges):
+            merges = [self._propose_report_as_message(merge) for merge in merges]
         self._print_plans(merges, [fact for request in requests for fact in request.facts])
         self._return_changed_tasks(merges)
         unseen = (explain_unseen_work(merge.plan) for merge in merges if merge.agent.id in self._carried)
@@ -272,6 +278,20 @@ class _MergeCommand:
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
         return max(codes)
+
+    def _will_show_messages(self, merges: list[PlannedMerge]) -> bool:
+        """Return whether the plan goes to a terminal, and the user is then asked to confirm it."""
+        return self._is_asking and os.isatty(_STDOUT) and any(merge.can_start for merge in merges)
+
+    def _propose_report_as_message(self, merge: PlannedMerge) -> PlannedMerge:
+        """Return the merge with its commit's subject among what the plan shows, taken from the report if possible."""
+        message = merge.options.commit_message
+        if not message or self._args.has_option("--commit-message"):
+            return merge
+        report = read_reported_result(self._home, os.environ, merge.agent)
+        if subject := messages.suggest_subject_from_report(merge.plan, report):
+            message = add_task(subject, merge.options.task)
+        return merge._replace(options=merge.options._replace(commit_message=message), shows_subject=True)
 
     def _return_changed_tasks(self, merges: list[PlannedMerge]) -> None:
         if self._args.has_option("--dry-run"):
@@ -404,7 +424,22 @@ class _MergeCommand:
             choices = choices._replace(method=plans.SQUASH, message="", agent_folder=folder)
         plan = planning.foresee_refusals(plan, present, may_commit=bool(choices.commit_message))
         warnings = list_merge_warnings(self._fleet, agent, self._home.clock.now())
-        return PlannedMerge(agent, plan, choices, ". ".join(warnings), get_headline(agent, self._home.clock.now()))
+        headline = get_headline(agent, self._home.clock.now())
+        return PlannedMerge(agent, plan, choices, ". ".join(warnings), headline, self._list_edits_by_agent(plan))
+
+    def _list_edits_by_agent(self, plan: plans.MergePlan) -> tuple[str, ...]:
+        """Say which of a main checkout's uncommitted files each of its agents is known to have edited."""
+        if not plan.is_main_checkout:
+            return ()
+        uncommitted = (*plan.uncommitted_files, *plan.unchosen_files)
+        editors = find_editors(self._home, os.environ, self._fleet, plan.source.path, uncommitted)
+        lines = []
+        for agent in get_roster(self._fleet).listed:
+            names = sorted(name for name, ids in editors.items() if agent.id in ids)
+            if names:
+                files = join_names_with_limit(names, _MAX_EDITED_FILES)
+                lines.append(f"{labels.display_name(self._fleet, agent)}: {files}")
+        return tuple(lines)
 
     def _choose_merge_options(self, agent: AgentView, plan: plans.MergePlan) -> plans.MergeOptions:
         """Return what the command line asks for, with the plan's defaults for the method and the commit message."""
@@ -491,7 +526,7 @@ class _MergeCommand:
 
         Returns True without asking if no terminal is behind stdin, or with `--yes` or `--dry-run`.
         """
-        if self._args.has_option("--yes", "--dry-run") or not self._can_ask:
+        if not self._is_asking:
             return True
         if os.isatty(_STDOUT):
             write_stdout("Go ahead? [y/N] ")

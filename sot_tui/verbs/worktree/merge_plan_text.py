@@ -31,6 +31,14 @@ class PlannedMerge(NamedTuple):
     options: MergeOptions
     warning: str = ""
     headline: str | None = None
+    edits: tuple[str, ...] = ()
+    """In a main checkout, a line for each agent with the files that it is known to have edited."""
+    shows_subject: bool = False
+    """The plan must show the subject of the commit, which may be words of a conversation."""
+
+    @property
+    def subject(self) -> str:
+        return self.options.commit_message.partition("\n")[0]
 
     @property
     def can_start(self) -> bool:
@@ -67,13 +75,11 @@ def print_merge_plans(
 ) -> None:
     """Print what a landing will do. `in_full` prints every task's own plan before the summary."""
     if in_full or len(merges) == 1:
-        for _, plan, options, warning, headline in merges:
-            reports = [("Report", headline)] if headline else []
-            warnings = [("Warning", warning)] if warning else []
-            facts = [*reports, *wording.list_merge_plan_details(plan, options), *warnings]
+        for merge in merges:
+            facts = _list_own_facts(merge)
             if len(merges) == 1:
                 facts += request_facts
-            print_plan(add_titles_to_branches(wording.format_merge_title(plan, options), titles), facts)
+            print_plan(add_titles_to_branches(wording.format_merge_title(merge.plan, merge.options), titles), facts)
     if len(merges) > 1:
         targets = ", ".join(dict.fromkeys(merge.plan.target for merge in merges))
         method = PULL_REQUEST if merges[0].plan.for_request else merges[0].options.method
@@ -83,8 +89,28 @@ def print_merge_plans(
         title = format_landing_title(method, forecasts.values(), targets)
         print_plan(
             add_titles_to_branches(title, titles),
-            [*_summarize(merges, forecasts, titles, in_full=in_full), *request_facts],
+            [*_summarize(merges, forecasts, titles, in_full=in_full), *request_facts, *_list_subjects(merges, titles)],
         )
+
+
+def _list_own_facts(merge: PlannedMerge) -> list[tuple[str, str]]:
+    facts = [("Report", merge.headline)] if merge.headline else []
+    facts += wording.list_merge_plan_details(merge.plan, merge.options)
+    facts += (("Edited by", line) for line in merge.edits)
+    if merge.shows_subject:
+        facts.append(("Commit as", merge.subject))
+    if merge.warning:
+        facts.append(("Warning", merge.warning))
+    return facts
+
+
+def _list_subjects(merges: Sequence[PlannedMerge], titles: Mapping[str, str]) -> list[tuple[str, str]]:
+    """List them also for the tasks that are expected to stay, since those are still tried."""
+    return [
+        ("Commit as", f"{add_titles_to_branches(merge.plan.source.branch, titles)}: {merge.subject}")
+        for merge in merges
+        if merge.shows_subject
+    ]
 
 
 def _summarize(
@@ -109,6 +135,7 @@ def _summarize(
     for merge in landing:
         if merge.headline:
             lines.append(("Report", f"{add_titles_to_branches(merge.plan.source.branch, titles)}: {merge.headline}"))
+    lines += [("Edited by", line) for merge in landing for line in merge.edits]
     lines += [(label, add_titles_to_branches(text, titles)) for label, text in _list_exceptions(landing)]
     removed = sum(wording.will_remove_worktree(merge.plan, merge.options) for merge in landing)
     if removed:

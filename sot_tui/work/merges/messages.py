@@ -7,6 +7,7 @@ import re
 
 from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.task_text import make_subject_from_report
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
@@ -31,6 +32,15 @@ def suggest_commit_subject(plan: MergePlan, subject: str) -> str:
         return subject
     names = [sanitize_line(os.path.basename(name.rstrip("/"))) for name in plan.uncommitted_files]
     return f"{plan.uncommitted_verb} {worktrees.join_names_with_limit(names, 3)}"
+
+
+def suggest_subject_from_report(plan: MergePlan, report: str) -> str:
+    """Return a subject from the agent's report line, or "" if it gives none or a recent commit has used it.
+
+    These are words of a conversation. Commit them only if the user has seen the whole subject.
+    """
+    subject = make_subject_from_report(report)
+    return subject if subject and not _is_recent_subject(plan, subject, plan.source.head) else ""
 
 
 def _is_recent_subject(plan: MergePlan, subject: str, commit: str) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 from textual.widgets import Input
 
+from sot_tui.base.git.landing import LandingForecast
 from sot_tui.engine.client import (
     CancelMerges,
     CommandOutcome,
@@ -235,3 +236,40 @@ async def test_commit_shows_all_of_a_long_task_before_it_becomes_the_message():
         assert (request.choices.commit_message, request.shown.task) == (f"Subject\n\n{task}", "")
         assert [line for line in task.splitlines() if line not in seen] == []
         assert "\x1b" not in seen
+
+
+@pytest.mark.parametrize(("size", "count", "has_room"), [((120, 40), 4, True), ((80, 24), 14, False)])
+async def test_landing_uses_exactly_the_subjects_that_its_summary_shows_whole(size, count, has_room):
+    def build(number):
+        key = f"row:shop-wt-{number}"
+        subject = f"Begin{number}. {'and so on ' * 6}End{number}."
+        return replace(
+            LOOSE, agent=key, shown=replace(LOOSE.shown, agent=key), commit_message_if_shown=subject, is_accepted=True
+        )
+
+    previews = [build(number) for number in range(count)]
+    previews[0] = replace(previews[0], forecast_if_committed=LandingForecast(problem="It stays, but is tried"))
+    scene = MergeScene()
+    scene.viewers.clear()
+    scene.answers[PreviewMerges] = MergePreviews(tuple(previews))
+    async with open_scene(scene, size) as one:
+        await one.app.push_screen(MergeDialog(one.app.machine_state, AGENT, "row:shop-wt-tax", follow=False))
+        await one.until(lambda: "End1." in one.screen_text())
+        shown = [f"End{number}." in one.screen_text() for number in range(count)]
+        await one.pilot.press("y")
+        await one.until(lambda: scene.commands_of_type(QueueMerges))
+    (queued,) = scene.commands_of_type(QueueMerges)
+    assert [request.choices.commit_message != LOOSE.commit_message for request in queued.requests] == shown
+    assert (shown[0], all(shown[1:])) == (False, has_room)
+
+
+async def test_commit_dialog_says_who_edited_a_file_if_that_is_known():
+    shown = replace(LOOSE.shown, target=LOOSE.shown.branch)
+    editors = {"both.py": (AGENT, "row:shop-wt-tax"), "gone.py": ("row:gone",), "mine.py": ()}
+    files = tuple(
+        UncommittedFile(name, is_chosen=True, is_earlier=False, edited_by=ids) for name, ids in editors.items()
+    )
+    async with open_plan(replace(LOOSE, shown=shown, files=files)) as (one, _, _):
+        await one.until(lambda: "mine.py" in one.screen_text())
+        (line,) = (line for line in one.screen_text().splitlines() if "edited by" in line)
+        assert all(word in line for word in ("both.py", "coupons", "tax"))
