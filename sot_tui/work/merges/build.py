@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
+from sot_tui.work.conflicts.replay import ReplayFault
 from sot_tui.work.merges import dry_run, hooks, inspection, messages, prompts, wording
 from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.merges.plan import MERGE, REBASE, SQUASH
@@ -52,7 +53,7 @@ def build_commit_refused_error(
             MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output
         )
     if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
-        message = "Git does not know who you are. Set user.name and user.email with git config"
+        message = wording.NO_IDENTITY
     else:
         message = f"Git refused: {_summarize_git_error(outcome)}"
     return MergeStoppedError(MergeFailureReason.REJECTED, message, output=outcome.output)
@@ -158,7 +159,7 @@ class MergeCommitBuilder:
 
     def _rebase(self) -> None:
         if not self._replay_commits():
-            message = f"The commits of {self._plan.source.branch} conflict when replayed one by one. Merge or squash"
+            message = wording.describe_replay_fault(self._plan, ReplayFault.CONFLICT)
             prompt = prompts.build_resolve_conflicts_prompt(self._plan, (), REBASE)
             raise MergeStoppedError(MergeFailureReason.CONFLICT, message, prompt)
         self._run_git_merge("--ff-only", "--no-squash")
@@ -286,7 +287,7 @@ class MergeCommitBuilder:
             )
         is_rebase = plan.choose_method(self._options) == REBASE
         if is_rebase and plan.result.tree and self._branch_has_merge_commits():
-            message = f"A rebase would drop changes made in the merge commits of {plan.source.branch}. Merge or squash"
+            message = wording.describe_replay_fault(plan, ReplayFault.DROPS_CHANGES)
             raise MergeStoppedError(MergeFailureReason.BLOCKED, message)
         return changes
 
