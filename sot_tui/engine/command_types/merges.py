@@ -57,6 +57,8 @@ class UncommittedFile:
     """Whether the file had changes before the agent started."""
     is_shared: bool = False
     """Whether the file has also changed since then, so that it may hold the work of both."""
+    edited_by: tuple[str, ...] = ()
+    """The ids of the agents that are known to have edited it. Others may have done so too."""
 
 
 @frozen
@@ -116,6 +118,15 @@ class MergeVariantPreview:
 
 
 @frozen
+class MethodForecast:
+    """What becomes of one branch if all of a landing use one method."""
+
+    method: str
+    forecast: LandingForecast
+    forecast_if_committed: LandingForecast
+
+
+@frozen
 class MergePreview:
     """What merging one agent's branch would do under each combination of options, or why it cannot be merged."""
 
@@ -129,7 +140,7 @@ class MergePreview:
     commit_message: str = ""
     """A suggested message for the uncommitted work."""
     commit_message_if_shown: str | None = None
-    """A better one, from the conversation. It may be used only if the user sees all of it."""
+    """A better one, from the report line or the conversation. It may be used only if the user sees all of it."""
     branches: tuple[str, ...] = ()
     """The local branches that could be the target, most recently changed first."""
     can_open_pull_request: bool = False
@@ -151,6 +162,8 @@ class MergePreview:
     forecast: LandingForecast | None = None
     """What becomes of this branch in a joint landing. None from released engines, which merge one at a time."""
     forecast_if_committed: LandingForecast | None = None
+    method_forecasts: tuple[MethodForecast, ...] = ()
+    """The same two for each method. Empty from released engines, which only try a plain merge."""
     check_secs: int = 0
     """How long the set-up and check took last time, if that is known."""
     are_commands_approved: bool = False

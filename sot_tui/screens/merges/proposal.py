@@ -56,6 +56,10 @@ class MergeProposal:
     message: str = ""
     commit_messages: dict[str, str] = field(default_factory=dict)
     """The message for each agent's uncommitted work, by the agent's key."""
+    with_message_field: set[str] = field(default_factory=set)
+    """The agents whose entry in `commit_messages` the form has taken over."""
+    subjects_in_summary: dict[str, str] = field(default_factory=dict)
+    """The subjects from conversations that the summary has room to show whole. They replace the default messages."""
     deletes_ignored: bool = False
     """Whether the clean-up may delete ignored files that would otherwise keep a worktree."""
     files: tuple[str, ...] | None = None
@@ -223,6 +227,20 @@ class MergeProposal:
         """Return whether an agent has uncommitted work that this dialog may commit."""
         return bool(preview.shown and preview.shown.uncommitted) and preview.agent not in self.carried
 
+    def get_commit_message(self, agent: str) -> str:
+        if agent in self.with_message_field:
+            return self.commit_messages[agent]
+        return self.subjects_in_summary.get(agent, self.commit_messages[agent])
+
+    def find_subject_to_show(self, merge: PlannedMerge) -> str | None:
+        """Return the subject that the task's uncommitted files get if the summary shows it."""
+        preview = merge.preview
+        if not merge.description.commits_leftovers:
+            return None
+        if preview.agent in self.with_message_field:
+            return self.commit_messages[preview.agent]
+        return preview.commit_message_if_shown
+
     @property
     def can_remove_a_worktree(self) -> bool:
         """Whether a clean-up would remove any worktree. Variants that commit first count only if that is chosen."""
@@ -316,7 +334,9 @@ class MergeProposal:
 
     def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
         preview, _, description = merge
-        forecast = preview.forecast_if_committed if self.commits_leftovers else preview.forecast
+        for_method = next((item for item in preview.method_forecasts if item.method == description.method), None)
+        source = for_method or preview
+        forecast = source.forecast_if_committed if self.commits_leftovers else source.forecast
         if forecast is None:
             # An older engine makes no forecast, so one is built from its warning.
             warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
@@ -324,7 +344,7 @@ class MergeProposal:
         # On conflicts the forecast decides, because it has tried the task on top of the earlier ones.
         if forecast.stays or description.has_conflicts:
             return forecast
-        # The forecast tries a plain merge, so it misses problems that only the chosen method has.
+        # A released engine tries a plain merge, so it misses problems that only the chosen method has.
         return forecast._replace(problem=description.blocker)
 
     @property
@@ -413,7 +433,7 @@ class MergeProposal:
         message = self.message.strip() if shows_message else ""
         commit_message = ""
         if merge.description.commits_leftovers:
-            commit_message = self.commit_messages[merge.preview.agent].strip()
+            commit_message = self.get_commit_message(merge.preview.agent).strip()
         return UserMergeOptions(
             method=self.methods_by_project[merge.shown.repository],
             clean=self.clean,

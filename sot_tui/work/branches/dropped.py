@@ -92,7 +92,10 @@ class DroppedCommitFinder:
             known_tips.add(self._start)
         past = _read_past(self._reader, parent, known_tips)
 
-        dropped = _walk(unmerged, self._select_inherited_commits(parent.name, unmerged, past) - own) - own
+        taken = self._select_commits_taken_from(parent.name, unmerged)
+        inherited = taken & (_list_meeting_points(unmerged, past) | _list_lost_landings(unmerged, taken, records, past))
+        inherited |= self._match_parents_commits(unmerged, past) - own
+        dropped = _walk(unmerged, inherited) - own
         # Even the branch's own commit is done with if it has landed, and the user has amended or rebased it there.
         landed_as = {commit: records.landings.get(commit, commit) for commit in unmerged}
         dropped |= {
@@ -129,18 +132,18 @@ class DroppedCommitFinder:
             self._reflog = refs.read_reflog(self._reader, refs.HEADS + self._branch) if self._branch else []
         return self._reflog
 
-    def _select_inherited_commits(self, parent: str, unmerged: Mapping[str, _Commit], past: _Past) -> set[str]:
-        """Return the lost commits that are known to have come from the parent. So have their ancestors."""
-        taken = self._select_commits_taken_from(parent, unmerged)
-        inherited = taken.intersection(_list_meeting_points(unmerged, past))
-        # These are matched by identity, since a plain `git rebase main` on the branch copies them along with its own.
+    def _match_parents_commits(self, unmerged: Mapping[str, _Commit], past: _Past) -> set[str]:
+        """Return the lost commits that were made on the parent or before the branch began, and the copies of those.
+
+        A plain `git rebase main` on the branch makes such copies along with those of its own commits.
+        """
         before_start = _walk(past.lost, [self._start])
         identities = {
             facts.identity
             for commit, facts in past.lost.items()
             if commit in before_start or facts.identity in past.made_there
         }
-        return inherited | {commit for commit, facts in unmerged.items() if facts.identity in identities}
+        return {commit for commit, facts in unmerged.items() if facts.identity in identities}
 
     def _select_commits_taken_from(self, parent: str, unmerged: Mapping[str, _Commit]) -> set[str]:
         """Return the commits that the branch began at, has merged in, or was rebased or fast-forwarded onto."""
@@ -186,6 +189,14 @@ def _list_meeting_points(unmerged: Mapping[str, _Commit], past: _Past) -> set[st
     left_behind = (facts for commit, facts in past.lost.items() if commit not in unmerged)
     candidates = {*past.tips, *(parent for facts in left_behind for parent in facts.parents)}
     return {commit for commit in candidates if commit in unmerged and commit in past.lost}
+
+
+def _list_lost_landings(
+    unmerged: Mapping[str, _Commit], taken: set[str], records: stacked.StackRecords, past: _Past
+) -> set[str]:
+    """Return the commits that have landed as copies with another task, if the parent has lost that landing."""
+    own_results = {records.landings.get(commit) for commit in unmerged if commit not in taken}
+    return {commit for commit, result in records.landings.items() if result in past.lost and result not in own_results}
 
 
 def _walk(commits: Mapping[str, _Commit], tips: Iterable[str]) -> set[str]:

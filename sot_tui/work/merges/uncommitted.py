@@ -7,7 +7,9 @@ from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work import git, project, remove_worktree
+from sot_tui.work import git, remove_worktree
+from sot_tui.work.changes import MAX_FILE_BYTES, MAX_FILES
+from sot_tui.work.git_commands.building import build_git_command
 from sot_tui.work.merges import hooks
 from sot_tui.work.merges.context import run_cancellable_command
 from sot_tui.work.working_copy import disposable
@@ -68,6 +70,16 @@ def fingerprint_files(top: str, names: Sequence[str]) -> str:
     return digest.hexdigest()
 
 
+def refuse_if_too_large_to_try(top: str, names: Sequence[str]) -> None:
+    """Raise RefusedError if copying these files into git's objects, only to make a plan, would cost too much."""
+    if len(names) > MAX_FILES:
+        raise RefusedError(f"{len(names):,} files are too many")
+    for name in names:
+        path = f"{top}/{name}"
+        if os.path.lexists(path) and os.lstat(path).st_size > MAX_FILE_BYTES:
+            raise RefusedError(f"{name} is too large")
+
+
 def save_partly_staged_files(tree: Worktree) -> None:
     """Save the index under a ref if it holds a version of a file that committing all files would replace."""
     if read_uncommitted_files(tree.path).partly_staged:
@@ -93,12 +105,18 @@ def commit_files(
     with _stage_in_temporary_index(tree.path, names, holds_hooks=True) as index:
         wrappers = f"{os.path.dirname(index)}/hooks"
         hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
-        argv = ["git", "-c", f"core.hooksPath={wrappers}", "commit", "--quiet", f"--message={message}"]
+        args = ["commit", "--quiet", f"--message={message}"]
         if not verify:
-            argv.append("--no-verify")
+            args.append("--no-verify")
         copy = find_working_copy(tree.path) if installed_hooks else None
-        environ = copy.build_environment(os.environ) if copy else project.environ_without_git_repo_variables()
-        environ["GIT_INDEX_FILE"] = index
+        argv, environ = build_git_command(
+            tree.path,
+            args,
+            settings=(f"core.hooksPath={wrappers}",),
+            extra_env={"GIT_INDEX_FILE": index},
+            inherited=copy.build_environment(os.environ) if copy else None,
+            as_user=True,
+        )
         try:
             outcome = run_cancellable_command(context, argv, tree.path, environ)
         finally:
