@@ -102,7 +102,9 @@ def find_hidden_reason_to_keep_worktree(path: str, ending: Collection[str] = ())
         return f"git was told not to look at {hidden} of its files, which may be changed"
     if os.path.isdir(f"{git.find_git_folder(path)}/modules"):
         return "it has submodules, which may have commits of their own"
-    pid = git.find_process_in_folder(path, ending, ignore_setup=bool(project.read_project_settings(path).teardown))
+    pid = git.find_process_in_folder(path, ending)
+    if pid and project.read_project_settings(path).teardown:  # which is expected to stop what the set-up has started
+        pid = git.find_process_in_folder(path, ending, ignore_setup=True)
     if pid == git.UNKNOWN_PROCESS:
         return "the system does not tell whether a process works in it"
     return f"process {pid} works in it" if pid else ""

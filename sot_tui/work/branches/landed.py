@@ -455,7 +455,7 @@ def _find_squashed_commits(
     if not unmerged:
         return []
     squashed = _find_squashed_ancestors(reader, head, tip, unmerged, known_squashes)
-    if squashed:
+    if squashed or len(unmerged) == 1:
         return squashed
     # If the branch has merged the target since it was squashed, the squash lies before the point where the two now
     # fork, and the search above cannot see it. So search again from just before the branch's latest merge commit.

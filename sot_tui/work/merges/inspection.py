@@ -5,8 +5,11 @@ from __future__ import annotations
 import os
 import re
 
-from sot_tui.base.light_typing import NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
 
 ABSENT_MODE = "000000"
 SUBMODULE_MODE = "160000"
@@ -49,13 +52,16 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
     return changes
 
 
-def find_merge_result_defects(source: str, checkout: str, onto: str, result: str) -> MergeResultDefects:
+def find_merge_result_defects(
+    source: str, checkout: str, onto: str, result: str, changes: Sequence[ChangedPath] = ()
+) -> MergeResultDefects:
     """Return the conflict markers and unpushed submodule commits that a merge would introduce.
 
     The merge's `result` is compared with `onto`, the target branch's commit. `source` is the agent's worktree, and
-    `checkout` is the user's.
+    `checkout` is the user's. `changes` are the paths that differ between the two, if the caller has them.
     """
-    submodules = [change for change in list_changed_paths(source, onto, result) if change.mode == SUBMODULE_MODE]
+    changes = changes or list_changed_paths(source, onto, result)
+    submodules = [change for change in changes if change.mode == SUBMODULE_MODE]
     return MergeResultDefects(
         _find_conflict_markers(source, onto, result),
         tuple(

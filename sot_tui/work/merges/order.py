@@ -221,7 +221,8 @@ class _Trial:
             return moved
         if has_same_paths and has_same_target:  # the plan has inspected just this
             return moved
-        moved = moved._replace(defects=inspection.find_merge_result_defects(top, self._checkout, onto, result.tree))
+        defects = inspection.find_merge_result_defects(top, self._checkout, onto, result.tree, changes)
+        moved = moved._replace(defects=defects)
         if plan.target_blocker or plan.for_request:
             return moved
         written = [change for change in changes if change.name not in self._committed_in_place]

@@ -365,7 +365,8 @@ def plan_merge_of_committed_work(
     config = dict(config_entries)
     defects = inspection.MergeResultDefects()
     if changes:
-        defects = inspection.find_merge_result_defects(top, user_checkout, commits.start, result.tree)
+        since_start = changes if commits.start == onto else ()
+        defects = inspection.find_merge_result_defects(top, user_checkout, commits.start, result.tree, since_start)
     return MergePlan(
         repo=repo,
         common=work_tree.common,
