@@ -45,11 +45,12 @@ def build_resolve_conflicts_prompt(plan: MergePlan, files: Sequence[str], method
 
 def build_leave_dropped_work_prompt(branch: str, target: str, boundary: str, files: Sequence[str] = ()) -> str:
     """Return the prompt that puts only a branch's own commits on its target. `files` are those that will conflict."""
-    listing = f":\n{_format_file_list(files)}\n\n" if files else ". "
+    listing = f"Expect conflicts in:\n{_format_file_list(files)}\n\n" if files else ""
     return (
-        f"Your branch {branch} builds on work that has changed or was dropped since{listing}"
-        f"Please commit your work, run `{format_rebase_command(target, boundary)}`, resolve any conflicts, and finish "
-        f"the rebase. {_describe_boundary(boundary)} Do not bring back what {target} no longer has."
+        f"{_describe_dropped_work(branch, target)} {listing}"
+        f"Please commit any uncommitted work, run `{format_rebase_command(target, boundary)}`, resolve any conflicts, "
+        f"and finish the rebase. {_describe_boundary(boundary)} Your side of a conflict may have lines that were taken "
+        f"out of {target} on purpose; `git diff {boundary} {shlex.quote(target)}` shows them. Do not bring those back."
     )
 
 
@@ -57,11 +58,15 @@ def build_take_out_commits_prompt(branch: str, target: str, commits: Sequence[Ow
     """Return the prompt for a branch that has dropped commits between its own, which no plain rebase leaves out."""
     listing = _format_file_list([f"{commit.id[:12]} {commit.subject}" for commit in commits])
     return (
-        f"Your branch {branch} builds on work that has changed or was dropped since. "
-        f"It has these commits from {target}, which no longer has them:\n{listing}\n\n"
-        f"Please commit your work, and rebase the branch onto {target} so that only your own commits remain. "
-        f"Do not bring back what {target} no longer has, and do not change {target} itself."
+        f"{_describe_dropped_work(branch, target)} "
+        f"These commits of your branch are that old work, or rebased copies of it:\n{listing}\n\n"
+        "Please commit any uncommitted work, and take these commits out, so that only your own commits remain on top "
+        f"of {target}. A plain `git rebase {shlex.quote(target)}` would keep them. Do not change {target} itself."
     )
+
+
+def _describe_dropped_work(branch: str, target: str) -> str:
+    return f"Your branch {branch} builds on work that has changed or was dropped since you got it from {target}."
 
 
 def format_rebase_command(onto: str, boundary: str) -> str:
