@@ -102,10 +102,11 @@ def make_commit_subject(*texts: str) -> str:
 
 
 def make_subject_from_report(report: str) -> str:
-    """Return a commit's subject from the text of a report line, or "" if that only says "Done" or the like."""
+    """Return a commit's subject from the text of a report line, or "" if that only says "Done" or tells a story."""
     subject = make_commit_subject(_DONE_OPENING.sub("", report))
     is_one_word = subject.isascii() and " " not in subject  # some languages have no spaces
-    return "" if is_one_word else subject
+    is_in_first_person = subject.startswith(("I ", "I'", "I’"))
+    return "" if is_one_word or is_in_first_person else subject
 
 
 def _find_quotations(text: str) -> Iterator[re.Match[str]]:

@@ -119,7 +119,7 @@ def test_sync_names_a_rebase_if_a_merge_would_keep_what_the_base_has_dropped(run
     project.sh("save tax 1")
     project.shop.sh("git mv keys rates; git commit -q --amend --no-edit")
     code, _, error = run("worktree-sync", "--merge")
-    assert (code, "1 commit that main no longer has: Write live to keys" in error) == (1, True)
+    assert (code, "that main has amended or rebased: Write live to keys" in error) == (1, True)
     project.sh(error.split("`")[1])
     assert {"keys", "rates", "tax"}.intersection(project.sh("git ls-files").split()) == {"rates", "tax"}
 

@@ -88,6 +88,7 @@ class MergeDigest:
     routine: tuple[int, ...] = ()
     commands: tuple[int, ...] = ()
     conflicts: tuple[int, ...] = ()
+    warnings: tuple[int, ...] = ()
 
 
 @frozen

@@ -331,6 +331,7 @@ def _build_merge_digest(plan: MergePlan, options: plans.MergeOptions) -> MergeDi
         routine=find(wording.FactRole.ROUTINE, wording.FactRole.NO_CONFLICTS),
         commands=find(wording.FactRole.COMMAND),
         conflicts=find(wording.FactRole.CONFLICTS, wording.FactRole.NO_CONFLICTS),
+        warnings=find(wording.FactRole.WARNING),
     )
 
 

@@ -253,6 +253,9 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     """Return notes on the tasks that will land: doubts about them, left-out files, removed worktrees."""
     names = _quote_names(proposal)
     notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
+    for merge in landing:
+        warnings = (merge.description.facts[position] for position in merge.description.get_digest().warnings)
+        notes += (f"{names[merge.preview.agent]} {label.lower()} {text}" for label, text in warnings)
     notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
     projects = dict.fromkeys(merge.shown.repository for merge in landing)
     if len(projects) > 1:  # a filter of the list may hide some of them

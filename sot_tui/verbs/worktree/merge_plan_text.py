@@ -157,7 +157,8 @@ def _list_facts(merges: Sequence[PlannedMerge], role: FactRole) -> dict[tuple[st
 
 def _list_exceptions(merges: Sequence[PlannedMerge]) -> list[tuple[str, str]]:
     lines = [("Warning", f"{merge.plan.source.branch}: {merge.warning}") for merge in merges if merge.warning]
-    for (label, text), branches in _list_facts(merges, FactRole.NOTABLE).items():
+    facts = _list_facts(merges, FactRole.WARNING) | _list_facts(merges, FactRole.NOTABLE)
+    for (label, text), branches in facts.items():
         is_true_of_all = len(branches) == len(merges) > 1
         subject = "" if is_true_of_all else f"{join_names_with_limit(branches, 3)}: "
         # In a task's own plan, the reason stands below the line that says what is kept.

@@ -22,6 +22,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.verbs.shared.console import print_json, print_stderr, report_failure, report_usage_error, write_stdout
 from sot_tui.work import git, remove_worktree, worktrees
 from sot_tui.work.outcomes import way_back
+from sot_tui.work.working_copy import shared_changes
 
 if TYPE_CHECKING:
     from typing import Any
@@ -82,7 +83,12 @@ def main(argv: list[str]) -> int:
 
 def _format_pruned_worktree(way: way_back.WayBack) -> str:
     location = f"{way.folder}  {way.record.branch}"
-    return f"{sanitize_line(location, len(location) + 1)}\n    {way.describe()}\n"
+    return f"{sanitize_line(location, len(location) + 1)}\n    {_describe_deleted_worktree(way)}\n"
+
+
+def _describe_deleted_worktree(way: way_back.WayBack) -> str:
+    broken = shared_changes.describe_broken_places(way.records.project, way.folder)
+    return "\n    ".join(filter(None, (way.describe(), sanitize_line(broken, len(broken) + 1))))
 
 
 def _format_worktree(
@@ -94,7 +100,7 @@ def _format_worktree(
         dict.fromkeys(starting, " (starting)") | dict.fromkeys(finished, " (finished)") | dict.fromkeys(state.live, "")
     )
     agents = "".join(f"  agent @{handle}{notes.get(handle, ' (offline)')}" for handle in state.handles)
-    description = way.describe() if way else ", ".join(_describe_git_state(state))
+    description = _describe_deleted_worktree(way) if way else ", ".join(_describe_git_state(state))
     return f"{location}{agents}\n    {description}\n"
 
 

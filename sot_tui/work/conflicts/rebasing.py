@@ -38,8 +38,11 @@ def find_needed_rebase(checkout: Checkout) -> NeededRebase | None:
         return NeededRebase(advice, prompts.build_take_out_commits_prompt(branch, base, entangled))
     if not comparison.dropped:
         return None
-    dropped = wording.describe_dropped_commits(base, commits.read_commits(top, comparison.dropped))
-    boundary = dry_run.find_boundary(top, checkout.base_ref or base, checkout.head, comparison.squashed)
+    base_ref = checkout.base_ref or base
+    dropped = wording.describe_dropped_commits(
+        base, commits.read_dropped_commits(checkout, comparison.dropped, base_ref)
+    )
+    boundary = dry_run.find_boundary(top, base_ref, checkout.head, comparison.squashed)
     command = prompts.format_rebase_command(base, boundary)
     advice = f"{branch} is built on {dropped}. To keep only its own commits, run `{command}` in its folder"
     return NeededRebase(advice, prompts.build_leave_dropped_work_prompt(branch, base, boundary))

@@ -21,6 +21,8 @@ class OwnCommit(NamedTuple):
     subject: str
     is_merge: bool
     authored_at: str = ""
+    has_new_form: bool = False
+    """For a dropped commit: it was amended or rebased, so the target has another with its time and subject."""
 
 
 class CommitsToMerge(NamedTuple):
@@ -118,9 +120,22 @@ def select_commits_to_merge(
         stacked_on=comparison.stacked_on,
         has_borrowed=comparison.has_borrowed or bool(earlier),
         snapshots=comparison.snapshots,
-        dropped=read_commits(work_tree.top, comparison.dropped),
+        dropped=read_dropped_commits(work_tree, comparison.dropped, start),
         entangled=read_commits(work_tree.top, comparison.entangled),
         boundary=dry_run.find_boundary(work_tree.top, start, tip, earlier) if earlier else "",
+    )
+
+
+def read_dropped_commits(work_tree: Checkout, ids: Collection[str], target: str) -> tuple[OwnCommit, ...]:
+    """Read a checkout's dropped commits, and which of them the commit or ref `target` has in a new form."""
+    if not ids:
+        return ()
+    reader = GitReader(work_tree.top)
+    identities = refs.read_identities(reader, "--no-walk", *ids)
+    on_target = set(refs.read_identities(reader, target, "--not", *ids).values())
+    return tuple(
+        commit._replace(has_new_form=identities.get(commit.id) in on_target)
+        for commit in read_commits(work_tree.top, ids)
     )
 
 

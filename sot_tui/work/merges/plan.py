@@ -120,6 +120,8 @@ class MergePlan(NamedTuple):
     replay_fault: ReplayFault | None = None
     lacks_identity: bool = False
     """Git has no name or address for the committer."""
+    restored_files: tuple[str, ...] = ()
+    """The files that the merge adds although the target has lost them since the task began."""
 
     @property
     def is_in_place(self) -> bool:

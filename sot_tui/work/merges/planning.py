@@ -14,7 +14,8 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.pulls.status_text import describe_pull_request_status
 from sot_tui.work import checkout, copies, git, project, worktree_journal, worktree_state, worktrees
-from sot_tui.work.branches import stacked
+from sot_tui.work.branches import base_branch, stacked
+from sot_tui.work.branches.refs import is_commit_id
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.conflicts import replay
 from sot_tui.work.decisions.guard import read_clearance
@@ -110,6 +111,7 @@ def foresee_refusals(
     With `may_commit`, that includes the plan for the uncommitted files.
     """
     plan = plan._replace(lacks_identity=_lacks_identity(plan), replay_fault=find_replay_fault(plan))
+    plan = plan._replace(restored_files=_list_restored_files(plan))
     if not (may_commit and plan.uncommitted_files) or plan.working_agent:
         return plan
     try:
@@ -129,10 +131,24 @@ def _plan_with_files_committed(plan: MergePlan, all_occupants: Sequence[AgentOrS
     onto = plan.upstream.commit if plan.upstream.is_newer else ""
     work_tree = plan.work_tree._replace(head=head)
     committed = plan_merge_of_committed_work(work_tree, all_occupants, onto, for_request=plan.for_request)
+    committed = committed._replace(restored_files=_list_restored_files(committed))
     # With the files' names, a prompt about this plan asks the agent to commit first.
     return committed._replace(
         upstream=plan.upstream, uncommitted_files=plan.uncommitted_files, replay_fault=find_replay_fault(committed)
     )
+
+
+def _list_restored_files(plan: MergePlan) -> tuple[str, ...]:
+    """An agent that resolves a conflict with a deleted file may keep the file, which is then its own change."""
+    added = {change.name for change in plan.changes if change.old_mode == inspection.ABSENT_MODE}
+    try:
+        origin = base_branch.read_worktree_origin(plan.work_tree.git_folder) if added else None
+        if origin is None or origin.base != plan.target or origin.start == plan.onto or not is_commit_id(origin.start):
+            return ()
+        since_start = inspection.list_changed_paths(plan.source.path, origin.start, plan.onto)
+    except SotError:  # git has pruned the starting commit
+        return ()
+    return tuple(change.name for change in since_start if change.name in added)
 
 
 def _lacks_identity(plan: MergePlan) -> bool:

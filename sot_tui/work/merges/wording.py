@@ -31,6 +31,8 @@ class FactRole(Enum):
     """How the merge dialog treats a line of a plan."""
 
     NOTABLE = auto()
+    WARNING = auto()
+    """Also the summary of several tasks shows it."""
     ROUTINE = auto()
     """The line is true of nearly every merge, or the dialog's first sentences say it."""
     COMMAND = auto()
@@ -289,7 +291,8 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
             PlanFact("Left out", f"{count} not committed: {join_names_with_limit(plan.uncommitted_files, 3)}")
         )
     details.append(PlanFact("Left out", "; ".join(plan.stray_work)))
-    details.append(PlanFact("Left out", describe_dropped_commits(plan.target, plan.commits.dropped)))
+    dropped = describe_dropped_commits(plan.target, plan.commits.dropped)
+    details.append(PlanFact("Left out", dropped[:1].upper() + dropped[1:]))
     branch_and_folder = f"Branch {source.branch} and {source.path}"
     if will_remove_worktree(plan, options):
         details += [
@@ -377,6 +380,7 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
         conflicts += ", not counting the uncommitted files"
     uncommitted = pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
+    restored = join_names_with_limit(plan.get_version_to_land(options).restored_files)
     pulls = f"The newer commits of the remote's {plan.target} that it is built on"
     return [
         PlanFact("Bypasses", plan.open_pull_request),
@@ -387,7 +391,12 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
             join_names_with_limit([subject.removesuffix(".") for subject in plan.commit_subjects], 3, "; "),
             FactRole.ROUTINE,
         ),
-        PlanFact("Stacked", _describe_stacking(plan, options)),
+        PlanFact(
+            "Restores",
+            f"{restored}, which {plan.target} has taken out since the task began" if restored else "",
+            FactRole.WARNING,
+        ),
+        PlanFact("Method" if plan.commits.dropped else "Stacked", _describe_stacking(plan, options)),
         *(
             PlanFact("Changelog", f"{path}: the entries of both sides are kept", FactRole.SUMMARIZED)
             for path in result.changelogs
@@ -424,7 +433,10 @@ def describe_dropped_commits(target: str, commits: Sequence[OwnCommit]) -> str:
     if not commits:
         return ""
     listed = join_names_with_limit([commit.subject.removesuffix(".") for commit in commits], 3, "; ")
-    return f"{pluralize(len(commits), 'commit')} that {target} no longer has: {listed}"
+    count = pluralize(len(commits), "commit")
+    if all(commit.has_new_form for commit in commits):
+        return f"the old form of {count} that {target} has amended or rebased: {listed}"
+    return f"{count} that {target} no longer has: {listed}"
 
 
 def describe_entangled_commits(branch: str, target: str, commits: Sequence[OwnCommit]) -> str:
@@ -467,7 +479,8 @@ def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
     installed = [hook.name for hook in plan.hooks]
     skipped = list_checks_disabled_by_options(plan, options)
     commits = plan.will_create_merge_or_squash_commit(options) or plan.will_commit_uncommitted_files(options)
-    if not commits and {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed):
+    commit_hooks = {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed)
+    if not commits and commit_hooks.difference(plan.hooks_to_run(options._replace(hooks=True))):
         skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
     if options.method == REBASE and plan.commits_behind_target and "post-rewrite" in installed:
         skipped.append(_format_hook_names(["post-rewrite"]))

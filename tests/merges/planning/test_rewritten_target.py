@@ -5,7 +5,7 @@ import re
 import pytest
 
 from sot_tui.work import changes, conflict_forecast
-from sot_tui.work.merges import landing, undo, wording
+from sot_tui.work.merges import landing, planning, undo, wording
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.merges.plan import MergeOptions
 from tests.merges.prepared import build_task
@@ -54,7 +54,7 @@ def assert_only_tax_lands(repo, tax, method="merge"):
 def test_amended_commit_stays_out_and_the_plan_names_it(repo, tax, method):
     take_keys_out(repo)
     details = wording.list_merge_plan_details(repo.plan(tax), MergeOptions(method, clean=False))
-    assert ("Left out", "1 commit that main no longer has: Add rates") in details
+    assert ("Left out", "The old form of 1 commit that main has amended or rebased: Add rates") in details
     assert_only_tax_lands(repo, tax, method)
 
 
@@ -141,6 +141,14 @@ def test_change_that_needs_the_dropped_commit_conflicts_and_its_prompt_leads_on(
     repo.git(*command.split(), at=tax, check=False)
     repo.git("rebase", "--skip", at=tax)
     assert_only_tax_lands(repo, tax)
+
+
+def test_plan_warns_if_the_agent_has_kept_a_file_that_was_taken_out(repo, tax):
+    take_keys_out(repo)
+    repo.git("reset", "--quiet", "main", at=tax)
+    plan = planning.foresee_refusals(repo.plan(tax), ())
+    details = wording.list_merge_plan_details(plan, MergeOptions("merge", clean=False, commit_message="Add tax"))
+    assert ("Restores", "keys, which main has taken out since the task began") in details
 
 
 def test_dropped_commit_between_the_tasks_own_stops_the_landing(repo):

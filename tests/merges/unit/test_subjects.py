@@ -50,6 +50,7 @@ def test_subject_ends_outside_of_what_is_really_quoted(texts, subject):
         ("增加了退款", "增加了退款"),
         ("All done.", ""),
         ("Fixed.", ""),
+        ("I wrote FAQ.md and linked it from the README; all tests pass", ""),
         ("", ""),
     ],
 )
