@@ -75,7 +75,8 @@ def test_follower_recognises_its_predecessor_when_that_is_merged_in_a_shell(proj
 def test_follower_does_not_bring_back_landed_work_after_a_reset_or_a_revert(project, shop, undo):
     shop.add("a", {"a": "a\n"})
     second = shop.add("b", {"b": "b\n"}, after="a")
-    project.merge("a", "--commit", "--yes")
+    project.merge("a", "--commit", "--squash", "--yes")
+    assert "Left out" not in project.merge("b", "--commit", "--dry-run")
     project.git(*undo)
     assert list_changes(second) == ("main", ["b"])
 

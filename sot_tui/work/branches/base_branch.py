@@ -31,7 +31,7 @@ from sot_tui.work.branches import landed, refs, stacked
 from sot_tui.work.branches.dropped import DroppedCommitFinder
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from sot_tui.work.git import Repository
     from sot_tui.work.timed_process import GitReader
@@ -109,6 +109,7 @@ class BaseBranchFinder:
         self.consulted_refs: set[str] = set()
         """The refs whose movement could change an answer that was given."""
         self._branches: dict[str, refs.BranchRefs] = {}
+        self._dropped: dict[str, list[str]] = {}
 
     def find_base(
         self, branch: str, head: str, origin: WorktreeOrigin | None, *, with_dropped: bool = True
@@ -118,22 +119,20 @@ class BaseBranchFinder:
         if not (head and with_dropped):
             return base
         origin = origin or worktrees.WorktreeOrigin(base.name, "")
-        dropped = self._list_dropped_commits(branch, head, origin, base.name, {branch})
+        dropped = self._list_dropped_commits(branch, head, origin, base.name)
         return base._replace(dropped=tuple(dict.fromkeys(dropped)))
 
     def list_consulted_tips(self) -> frozenset[str]:
         """Return the commits at which the answers so far have seen the branches and their remote copies."""
         return frozenset(tip for branch in self._branches.values() for tip in (branch.commit, *branch.remotes.values()))
 
-    def _list_dropped_commits(
-        self, branch: str, head: str, origin: WorktreeOrigin, base: str, visited: set[str]
-    ) -> list[str]:
+    def _list_dropped_commits(self, branch: str, head: str, origin: WorktreeOrigin, base: str) -> list[str]:
         """List the commits in the history of `head` that any branch below it has dropped, down to the final target.
 
-        `base` is the branch's present base, which its origin may not name. `visited` gains each task that is searched.
+        `base` is the branch's present base, which its origin may not name.
         """
         finder = DroppedCommitFinder(self._reader, branch, head, origin.start)
-        dropped = list(origin.dropped)
+        dropped = finder.select_borrowed(origin.dropped)
         nearer = list[str]()
         searched = {branch}
         for name in filter(None, (origin.builds_on, origin.base, *origin.fallbacks, base)):
@@ -142,16 +141,18 @@ class BaseBranchFinder:
                 continue
             searched.add(parent.name)
             dropped += finder.find(parent, nearer, began_on_it=name == origin.base)
-            if not self._is_short_lived_branch(parent):
-                continue
-            nearer.append(parent.commit)
-            if parent.name not in visited:
-                visited.add(parent.name)
-                parent_origin = self._read_branch_worktree_origin(parent)
-                parent_origin = parent_origin or worktrees.WorktreeOrigin("", "", origin.fallbacks)
-                below = self._list_dropped_commits(parent.name, parent.commit, parent_origin, "", visited)
-                dropped += finder.select_borrowed(below)
+            if self._is_short_lived_branch(parent):
+                nearer.append(parent.commit)
+                dropped += finder.select_borrowed(self._list_dropped_commits_of_task(parent, origin.fallbacks))
         return dropped
+
+    def _list_dropped_commits_of_task(self, task: refs.BranchRefs, bases: Sequence[str]) -> list[str]:
+        """List the dropped commits of a task below. `bases` are the branches below it, in case it has no origin."""
+        if task.name not in self._dropped:
+            self._dropped[task.name] = []  # the origins may form a cycle
+            origin = self._read_branch_worktree_origin(task) or worktrees.WorktreeOrigin("", "", tuple(bases))
+            self._dropped[task.name] = self._list_dropped_commits(task.name, task.commit, origin, "")
+        return self._dropped[task.name]
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:
         """Return the base of the branch `name`, then that branch's base, and so on."""
@@ -246,10 +247,13 @@ class BaseBranchFinder:
             # A parent without commits of its own would look merged.
             has_work = not start or not refs.is_ancestor(self._reader, commit, start)
             own_branch = parent.name if parent.commit else ""
-            if (
-                has_work
-                and landed.compare_commit_with_target_branch(self._reader, base.name, commit, own_branch).is_merged
-            ):
+            if not has_work:
+                continue
+            dropped = self._list_dropped_commits_of_task(parent, [base.name]) if parent.commit else ()
+            comparison = landed.compare_commit_with_target_branch(
+                self._reader, base.name, commit, own_branch, dropped=dropped
+            )
+            if comparison.is_merged:
                 return base
         return unchanged
 

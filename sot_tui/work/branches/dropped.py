@@ -19,19 +19,20 @@ import re
 from itertools import pairwise
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.work.branches import refs, stacked
-from sot_tui.work.branches.landed import MAX_COMPARED_COMMITS, SQUASH_TRAILER
+from sot_tui.work.branches import landed, refs, stacked
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.work.timed_process import GitReader
 
-_COMMIT_FORMAT = f"%m%H %P|%at%f|%(trailers:key={SQUASH_TRAILER.removesuffix(': ')},valueonly,separator=%x20)"
+_COMMIT_FORMAT = f"%m%H %P|%at%f|%(trailers:key={landed.SQUASH_TRAILER.removesuffix(': ')},valueonly,separator=%x20)"
 _COMMIT_LINE = re.compile(r"(?m)^([<>])(\w+) ([\w ]*)\|(.*?)\|(.*)$")
 """A line in that format: the commit's side, id, parents and identity, and the tip that it squashes."""
 _MERGES = re.compile(r"commit \(merge\)|.*: Merge made by")
 """The reflog actions that make a merge commit."""
+_REBASE_TARGET = re.compile(r"\(finish\): \S+ onto (\w+)$")
+"""Finds the commit in the reflog action `rebase (finish): refs/heads/wt/tax onto COMMIT`."""
 _REWRITES = re.compile(r"commit \(amend\)|(?:rebase|pull)[^:]* \(finish\)")
 """The reflog actions that replace commits with new forms of them."""
 
@@ -85,15 +86,21 @@ class DroppedCommitFinder:
         if len(own) == len(unmerged) and not is_copied:  # the usual case, which needs no more of git
             return []
 
-        records = stacked.read_records(self._reader, list(unmerged)[:MAX_COMPARED_COMMITS])
-        # These tips stand in for a reflog that has expired. A snapshot of the parent's files was never on that branch.
-        known_tips = _list_merged_tips(parent.name, unmerged)
-        if began_on_it and self._start and records.owners.get(self._start) != parent.name:
-            known_tips.add(self._start)
+        records = stacked.read_records(self._reader, list(unmerged)[: landed.MAX_COMPARED_COMMITS])
+        borrowed = self._list_tips_of_landed_tasks(unmerged, own)
+        # A snapshot of the parent's files was never on that branch.
+        if began_on_it and self._start in unmerged and records.owners.get(self._start) != parent.name:
+            borrowed.add(self._start)
+        # No reflog lists these if it has expired, or if they reached the parent only as a squash that is gone again.
+        known_tips = _list_merged_tips(parent.name, unmerged) | {
+            tip
+            for tip in borrowed
+            if not landed.compare_commit_with_target_branch(self._reader, parent.name, tip).is_merged
+        }
         past = _read_past(self._reader, parent, known_tips)
 
         taken = self._select_commits_taken_from(parent.name, unmerged)
-        inherited = taken & (_list_meeting_points(unmerged, past) | _list_lost_landings(unmerged, taken, records, past))
+        inherited = taken & _list_meeting_points(unmerged, past)
         inherited |= self._match_parents_commits(unmerged, past) - own
         dropped = _walk(unmerged, inherited) - own
         # Even the branch's own commit is done with if it has landed, and the user has amended or rebased it there.
@@ -106,7 +113,7 @@ class DroppedCommitFinder:
         return [commit for commit in unmerged if commit in dropped]
 
     def select_borrowed(self, commits: Sequence[str]) -> list[str]:
-        """Return those of `commits`, which a task below has as dropped, that this branch has and did not make."""
+        """Return those of `commits`, which were found dropped elsewhere, that this branch has and did not make."""
         shared = refs.select_ancestors(self._reader, commits, self._head)
         if not shared:
             return []
@@ -126,6 +133,20 @@ class DroppedCommitFinder:
             for commit, facts in commits.items()
             if facts.identity in made_here or facts.squashed_from in own_tips
         }
+
+    def _list_tips_of_landed_tasks(self, unmerged: Mapping[str, _Commit], own: set[str]) -> set[str]:
+        """Return the commits that the branch has merged or was rebased onto, if another task has landed with them."""
+        merged_in = {parent for facts in unmerged.values() for parent in facts.parents[1:]}
+        tips = set[str]()
+        for tip in (merged_in | self._list_rebase_targets()) & (unmerged.keys() - own):
+            options = ("--format=%(refname:lstrip=3)", f"--contains={tip}")
+            saved = self._reader.read_output_text("for-each-ref", *options, landed.SQUASHED_REFS).split()
+            if any(name.rpartition("/")[0] != self._branch for name in saved):  # a name is `BRANCH/COMMIT`
+                tips.add(tip)
+        return tips
+
+    def _list_rebase_targets(self) -> set[str]:
+        return {commit for entry in self._read_reflog() for commit in _REBASE_TARGET.findall(entry.action)}
 
     def _read_reflog(self) -> list[refs.ReflogEntry]:
         if self._reflog is None:
@@ -154,8 +175,7 @@ class DroppedCommitFinder:
         for entry in self._read_reflog():
             if names_parent.match(entry.action) or entry.action == "branch: Created from HEAD":
                 taken.add(entry.commit)
-            taken.update(re.findall(r"\(finish\): \S+ onto (\w+)$", entry.action))
-        return taken
+        return taken | self._list_rebase_targets()
 
 
 def _read_past(reader: GitReader, parent: refs.BranchRefs, known_tips: set[str]) -> _Past:
@@ -189,14 +209,6 @@ def _list_meeting_points(unmerged: Mapping[str, _Commit], past: _Past) -> set[st
     left_behind = (facts for commit, facts in past.lost.items() if commit not in unmerged)
     candidates = {*past.tips, *(parent for facts in left_behind for parent in facts.parents)}
     return {commit for commit in candidates if commit in unmerged and commit in past.lost}
-
-
-def _list_lost_landings(
-    unmerged: Mapping[str, _Commit], taken: set[str], records: stacked.StackRecords, past: _Past
-) -> set[str]:
-    """Return the commits that have landed as copies with another task, if the parent has lost that landing."""
-    own_results = {records.landings.get(commit) for commit in unmerged if commit not in taken}
-    return {commit for commit, result in records.landings.items() if result in past.lost and result not in own_results}
 
 
 def _walk(commits: Mapping[str, _Commit], tips: Iterable[str]) -> set[str]:
