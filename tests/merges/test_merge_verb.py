@@ -217,3 +217,11 @@ def test_plan_and_dry_run_name_the_tasks_that_their_uncommitted_files_will_stop(
         assert "Merge 1 task into main" in output
         assert "1 is left out: wt/b: main is checked out" in output
     assert (project.work / "a").exists()
+
+
+def test_script_gets_the_files_committed_although_they_will_conflict(project):
+    tree = project.agent("a")
+    project.write(tree, {"one": "theirs\n"})
+    project.save(project.work, {"one": "ours\n"})
+    assert "conflicts with main in one" in project.merge("a", "--commit", "--yes", code=1)
+    assert project.git("status", "--porcelain", at=tree) == ""

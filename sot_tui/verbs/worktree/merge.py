@@ -261,6 +261,8 @@ class _MergeCommand:
         blocker = next(filter(None, (*(request.blocker for request in requests), *unseen)), None)
         if blocker:
             return report_failure(f"{_PREFIX} {blocker}")
+        if not (self._is_asking or self._args.has_option("--dry-run")):
+            merges = [merge.commit_despite_conflict() for merge in merges]
         self._confirm_merges(merges)
         with self._output_forwarder:
             results = self._carry_out(merges, {request.fingerprint for request in requests})

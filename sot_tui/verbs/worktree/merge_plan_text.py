@@ -47,6 +47,13 @@ class PlannedMerge(NamedTuple):
         has_effect = has_work or wording.will_remove_worktree(self.plan, self.options)
         return has_effect and not wording.find_merge_blocker(self.plan, self.options)
 
+    def commit_despite_conflict(self) -> PlannedMerge:
+        """Return a merge that commits the files before it meets their conflict, which a script can then resolve."""
+        committed = self.plan.if_committed
+        if committed is None or committed.result.tree:
+            return self
+        return self._replace(plan=self.plan._replace(if_committed=None))
+
 
 def collect_titles_by_branch(fleet: Fleet, merges: Sequence[PlannedMerge]) -> dict[str, str]:
     """Return the titles of these tasks and of those that they are merged into."""
