@@ -33,17 +33,15 @@ class WorkArrival:
         """The recorded target under its present name, or the branch that has taken its place."""
         if self._known_target:
             return self._known_target
-        if not self._base.name:
-            raise UnreadableError(f"there is no branch {self._record.target}")
-        return self._base.name
-
-    @cached_property
-    def _base(self) -> base_branch.BaseBranch:
         record = self._record
         origin = get_origin(record)
         origin = origin._replace(base=record.target, fallbacks=(origin.base, *origin.fallbacks), builds_on="")
         head = record.head if record.head and self.has_commit(record.head) else ""
-        return base_branch.BaseBranchFinder(self._reader, self._common).find_base(record.branch, head, origin)
+        finder = base_branch.BaseBranchFinder(self._reader, self._common)
+        base = finder.find_base(record.branch, head, origin, with_dropped=False)  # the branch's reflog may be gone
+        if not base.name:
+            raise UnreadableError(f"there is no branch {record.target}")
+        return base.name
 
     @cached_property
     def target_commit(self) -> str:
@@ -62,9 +60,7 @@ class WorkArrival:
         """Return whether the target has all the work of a commit, in any form."""
         if not self.has_commit(commit):
             return False
-        comparison = landed.compare_commit_with_target_branch(
-            self._reader, self.target, commit, dropped=self._base.dropped
-        )
+        comparison = landed.compare_commit_with_target_branch(self._reader, self.target, commit)
         if comparison.is_merged or not comparison.fork:
             return comparison.is_merged
         # The user may have committed a snapshot's files in other portions, or together with changes of their own.
