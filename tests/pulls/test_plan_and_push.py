@@ -250,3 +250,12 @@ def test_commit_that_main_has_dropped_is_not_published_and_a_rebase_replaces_it_
     rebased = plan()
     assert (rebased.step, rebased.blocker) == (Step.FORCE_UPDATE, "")
     assert [commit.subject for commit in rebased.commits] == ["Write 1 to tax"]
+
+
+def test_follower_does_not_publish_a_dropped_commit_that_its_predecessor_still_has(hub, work):
+    work.sh("git switch -q main; save keys live; git worktree add -q -b wt/b ../b main")
+    work.sh("save tax 1; git worktree add -q -b wt/c ../c wt/b", at="b")
+    work.sh("save fees 1", at="c")
+    work.sh("git reset -q --hard HEAD~")
+    plan = plans.plan_pull_request(hub.home, str(work.parent / "c"), (), "main")
+    assert "would publish" in plan.blocker

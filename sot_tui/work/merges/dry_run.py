@@ -77,7 +77,8 @@ def commit_tree(folder: str, tree: str, *parents: str) -> str:
 def find_boundary(folder: str, onto: str, tip: str, earlier: Sequence[str]) -> str:
     """Return a commit whose history has all of `tip` but its own work, as `git rebase --onto` needs one."""
     bases = git.read_output(folder, "merge-base", "--all", tip, onto, *earlier).split()
-    return bases[0] if len(bases) == 1 else commit_tree(folder, onto, *bases)
+    # A rebase ignores this commit's files. They are those of the earlier work, which a prompt compares with the target.
+    return bases[0] if len(bases) == 1 else commit_tree(folder, earlier[-1], *bases)
 
 
 def _combine_bases(reader: GitReader, bases: Sequence[str], onto: str) -> str:

@@ -344,10 +344,14 @@ def _block_dropped_commits(plan: PullRequestPlan) -> PullRequestPlan:
     The branch itself is pushed, so only a rebase of it can leave them out.
     """
     checkout = plan.checkout
-    has_dropped = any(commit.id in checkout.dropped for commit in plan.commits)
-    rebase = rebasing.find_needed_rebase(checkout) if has_dropped else None
-    if rebase is None:
+    dropped = [commit.subject for commit in plan.commits if commit.id in checkout.dropped]
+    if not dropped:
         return plan
+    rebase = rebasing.find_needed_rebase(checkout)
+    if rebase is None:  # the task below still has them, so a rebase onto that would change nothing
+        listed = worktrees.join_names_with_limit(dropped, 3, "; ")
+        blocker = f"{checkout.branch} would publish commits that were dropped: {listed}. Rebase {checkout.base} first"
+        return plan._replace(blocker=blocker, fix_prompt="")
     return plan._replace(blocker=rebase.advice, fix_prompt=rebase.prompt)
 
 

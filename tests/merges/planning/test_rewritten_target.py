@@ -219,3 +219,9 @@ def test_pull_request_is_not_built_on_a_commit_that_was_dropped_since_its_plan(r
     take_keys_out(repo)
     [result] = landing.deliver_tasks(repo.context, [task], pytest.fail)
     assert result.message == "main has been rewritten since you looked. Look again"
+
+
+def test_diff_that_a_rebase_prompt_names_shows_what_was_taken_out_after_a_merge_of_main(repo, tax):
+    take_keys_out(repo)
+    repo.git("merge", "--quiet", "--no-edit", "main", at=tax)
+    assert repo.git("diff", "--name-only", repo.plan(tax).commits.boundary, "main") == "keys"
