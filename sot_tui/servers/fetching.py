@@ -7,33 +7,21 @@ told, it learns with the next branch that is sent. Raises SotError or OSError.
 from __future__ import annotations
 
 import os
-import re
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.base.text import sanitize_line
-from sot_tui.servers import outcomes, sending
+from sot_tui.servers import arrival, moving, outcomes, sending
 from sot_tui.servers.values import INCOMING_REFS, Arrival, SurveyQuestion
 from sot_tui.work import git
-from sot_tui.work.merges import fast_forward, hooks, inspection, locking, plan as plans, records, target as targets
-from sot_tui.work.merges.wording import describe_updated_folder
-from sot_tui.work.worktrees import join_names_with_limit
+from sot_tui.work.merges import locking, plan as plans, records, target as targets
 
 if TYPE_CHECKING:
     from sot_tui.base.git.offers import Offer
     from sot_tui.servers.connection import Server
     from sot_tui.servers.links import Link
     from sot_tui.work.merges.context import MergeContext
-
-_LISTED_COMMITS = 50
-_LISTED_FILES = 12
-_RUNS_BY_ITSELF = re.compile(
-    r"(?:^|/)(?:\.husky|\.githooks|\.claude|\.codex|\.vscode)/"
-    r"|(?:^|/)(?:\.envrc|\.mcp\.json|\.pre-commit-config\.yaml|\.gitmodules|\.?lefthook\.ya?ml)$"
-)
-"""Files that git, a shell, an editor or an agent may run later without being asked."""
 
 
 class FetchedOffer:
@@ -73,7 +61,7 @@ class FetchedOffer:
         state = self._inspect_checkout()
         kind = "the new branch " if self._new_branch else ""
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
-        return Arrival(title, self._list_facts(state), offer.new, state.blocker)
+        return Arrival(title, arrival.list_facts(self._project, offer, state), offer.new, state.blocker)
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""
@@ -111,33 +99,8 @@ class FetchedOffer:
             raise RefusedError(f"What {self._server.name} sent is not built on your {self._target.name}")
 
     def _inspect_checkout(self) -> targets.TargetCheckout:
-        offer = self._offer
-        if self._new_branch:
-            is_taken = plans.read_branch_tip(self._project, self._branch)
-            return targets.TargetCheckout(blocker=f"There is a branch {self._branch} already" if is_taken else "")
-        changes = inspection.list_changed_paths(self._project, offer.old, offer.new)
-        repo = plans.find_repository(self._project)
-        return targets.inspect_target_checkout(repo, self._branch, changes, self._context.list_occupants())
-
-    def _list_facts(self, state: targets.TargetCheckout) -> tuple[tuple[str, str], ...]:
-        offer = self._offer
-        span = f"{offer.old}..{offer.new}"
-        count = int(git.read_output(self._project, "rev-list", "--count", span))
-        size = git.read_output(self._project, "diff-tree", "-r", "--shortstat", offer.old, offer.new).strip()
-        log = ("log", "--topo-order", "--reverse", "--no-show-signature", "--format=%s", span)
-        subjects = git.read_output(self._project, *log).splitlines()
-        unlisted = len(subjects) - _LISTED_COMMITS
-        files = git.list_changed_files(self._project, offer.old, offer.new)
-        programs = join_names_with_limit(list(filter(_RUNS_BY_ITSELF.search, files)), _LISTED_FILES)
-        facts = (
-            ("Adds", f"{pluralize(count, 'commit')}; {size or 'no file changed'}"),
-            ("Look at", f"{programs}, which other programs may run here" if programs else ""),
-            ("Files", join_names_with_limit(files, _LISTED_FILES)),
-            ("Updates", describe_updated_folder(state.folder, is_interrupted=state.interrupted)),
-            *(("" if at else "Commits", subject) for at, subject in enumerate(subjects[:_LISTED_COMMITS])),
-            ("", f"and {unlisted:,} more" if unlisted > 0 else ""),
-        )
-        return tuple((label, sanitize_line(text)) for label, text in facts if text)
+        is_new = bool(self._new_branch)
+        return moving.inspect_checkout(self._context, self._project, self._branch, self._offer, is_new=is_new)
 
     def _move_branch(self, common: str) -> None:
         offer = self._offer
@@ -150,7 +113,7 @@ class FetchedOffer:
             raise RefusedError(f"{self._target.name} has moved meanwhile, so nothing has landed")
         state = self._inspect_checkout()
         if state.interrupted and not state.blocker:
-            fast_forward.undo_interrupted_fast_forward(state.folder)
+            moving.undo_interrupted_move(state.folder)
             state = self._inspect_checkout()
         if state.blocker:
             raise RefusedError(state.blocker)
@@ -168,20 +131,7 @@ class FetchedOffer:
             machine=name,
         )
         records.add_merge_records(context.home, common, [record])
-        options = hooks.list_options_without_hooks(self._project)
-        source = f"the work from {name}"
-        if state.folder:
-            changes = inspection.list_changed_paths(self._project, offer.old, offer.new)
-            fast_forward.fast_forward_checked_out_branch(
-                state.folder, self._branch, offer.old, offer.new, source, changes, options
-            )
-        else:
-            expected = "" if self._new_branch else offer.old
-            update = ("update-ref", "-m", f"merge {source}", f"refs/heads/{self._branch}", offer.new, expected)
-            git.read_output(self._project, *options, *update)
-        for ref in git.read_output(self._project, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
-            if git.is_known_ancestor(self._project, f"{ref}^", offer.new):  # also an earlier attempt at these tasks
-                git.read_output(self._project, *options, "update-ref", "-d", ref)
+        moving.move_branch(self._project, record, state.folder, is_new=bool(self._new_branch))
 
     def _tell_server(self, branch: str) -> str:
         """Have the server clean up. Return what to add to the message if that fails."""

@@ -10,7 +10,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.planned.values import BASE_LACKS, DIVERGED, SECRETS, SERVER_LACKS, PlanWarning
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers import secrets, sending
+from sot_tui.servers import proposing, secrets, sending
 from sot_tui.servers.surveying import fingerprint_list
 from sot_tui.servers.values import SurveyQuestion
 from sot_tui.work import git
@@ -97,7 +97,7 @@ def warn_of_clone(server: Server, own_folder: str, clone: str, base: str, list_p
         return []
     remedy = f"To send your project with the list, choose {server.name} in a plan of your own folder"
     warnings = []
-    if count := sending.count_unsent_commits(branch, survey):
+    if count := proposing.count_unsent_commits(branch, survey):
         problem = f"{base} on {server.name} lacks {pluralize(count, 'commit')} of your {branch.name}"
         warnings.append(PlanWarning(SERVER_LACKS, problem, remedy))
     own_list = fingerprint_list(f"{branch.project}/{list_path}")

@@ -13,6 +13,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git import offers
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
+from sot_tui.servers import settings
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import count_own_commits
 from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
@@ -47,7 +48,7 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
     """Return what has become of each task that has now landed, by its folder."""
     folder = update.folder
     common = f"{folder}/.git"
-    _apply_settings(update)
+    settings.apply_settings(folder, require_copy(folder), dict(update.settings))
     tip = plans.read_branch_tip(folder, update.branch)
     is_current = tip == update.commit == require_copy(folder).sent.get(update.branch)
     if is_current and folder not in offers.read_offers(os.environ):
@@ -72,19 +73,6 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
     }
     offering.end_offer(folder)  # last, so that an interrupted clean-up is taken up again
     return messages
-
-
-def _apply_settings(update: BranchUpdate) -> None:
-    """Take over home's git settings, except those that the user has changed here. This approves no command."""
-    folder = update.folder
-    copy = require_copy(folder)
-    settings = dict(update.settings)
-    for key, value in settings.items():
-        present = git.run(folder, "config", "--local", "--get", "--", key)
-        if not present.ok or os.fsdecode(present.out).removesuffix("\n") == copy.settings.get(key) != value:
-            git.read_output(folder, "config", "--local", "--replace-all", "--", key, value)
-    if settings != copy.settings:
-        copies.write_copy(f"{folder}/.git", copy._replace(settings=settings))
 
 
 def _move_branch(context: MergeContext, update: BranchUpdate) -> None:

@@ -1,38 +1,22 @@
-"""At home: gives a project a copy on a server, and sends it a branch. Raises SotError or OSError."""
+"""At home: sends a branch to a project's copy on a server. Raises SotError or OSError."""
 
 from __future__ import annotations
 
 import os
 
-from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
-from sot_tui.comm import names
-from sot_tui.servers import links, outcomes, secrets
-from sot_tui.servers.links import Link
-from sot_tui.servers.values import BranchUpdate, CopyProposal, SurveyQuestion, name_branch_for_own_work
-from sot_tui.work import git, project as projects
+from sot_tui.servers import links, outcomes, settings
+from sot_tui.servers.values import BranchUpdate, SurveyQuestion, name_branch_for_own_work
+from sot_tui.work import git
 from sot_tui.work.merges import plan as plans, undo
 
 if TYPE_CHECKING:
-    from sot_tui.comm.home import CommHome
     from sot_tui.servers.connection import Server
+    from sot_tui.servers.links import Link
     from sot_tui.servers.values import Survey
 
-_SENT_SETTINGS = (
-    "user.name",
-    "user.email",
-    "merge.ff",
-    "sot-tui.copy",
-    "sot-tui.setup",
-    "sot-tui.check",
-    "sot-tui.teardown",
-    "sot-tui.method",
-    "sot-tui.made",
-    "sot-tui.untested",
-)
-_MAX_PROPOSALS = 20
 _MAX_UNDONE = 50
 
 
@@ -81,11 +65,6 @@ def find_sent_branch(link: Link, name: str) -> ProjectBranch:
     return find_branch(link.project, name)
 
 
-def count_unsent_commits(branch: ProjectBranch, survey: Survey) -> int:
-    known = (f"^{commit}" for commit in survey.commits)
-    return int(git.read_output(branch.project, "rev-list", "--count", "--ignore-missing", branch.commit, *known, "--"))
-
-
 def find_divergence(machine: str, branch: ProjectBranch, survey: Survey) -> DivergedError | None:
     """Return the error to raise if the copy's branch has commits of its own, which the user has not brought here."""
     tip = survey.tip
@@ -96,53 +75,6 @@ def find_divergence(machine: str, branch: ProjectBranch, survey: Survey) -> Dive
         f"{branch.name} on {machine} has {own} that yours lacks, so yours cannot be sent",
         f"Keep what it has on the branch {name_branch_for_own_work(branch.name, tip)} there, and send yours",
     )
-
-
-def _name_home(home: CommHome) -> str:
-    return names.get_configured_host_name(os.environ, home.procs)
-
-
-def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
-    """Return where the project's copy is or, the first time, a folder that it could have."""
-    files = secrets.list_copied_files(branch.project)
-    link = links.find_link_of_project(os.environ, branch.project, server.name)
-    own = (_name_home(server.home), branch.project)
-    for folder in [*([link.copy] if link else []), *_list_possible_folders(branch.project, own[0])]:
-        survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
-        is_linked = link is not None and survey.folder == link.copy and survey.home is not None
-        if is_linked or survey.is_free or (survey.home, survey.project) == own:
-            server.require_git()
-            return CopyProposal(
-                folder=folder,
-                is_ready=is_linked and survey.has_commits,
-                project=branch.project,
-                branch=branch.name,
-                commit_count=count_unsent_commits(branch, survey),
-                secrets=secrets.find_lacking_secrets(server.home, files, survey),
-                has_offered_secrets=link is not None and is_linked and link.has_offered_secrets,
-                has_diverged=find_divergence(server.name, branch, survey) is not None,
-            )
-    raise RefusedError(f"{server.name} has no free folder for {os.path.basename(branch.project)}")
-
-
-def _list_possible_folders(project: str, home: str) -> list[str]:
-    """List the folder that the project has here, and then others. All keep its name, which the list shows."""
-    name = os.path.basename(project)
-    same = paths.abbreviate_home(project, os.path.realpath(paths.home_folder(os.environ)))
-    numbers = ("", *(f"-{number}" for number in range(2, _MAX_PROPOSALS)))
-    return [same if same.startswith("~/") else f"~/{name}", *(f"~/from-{home}{number}/{name}" for number in numbers)]
-
-
-def create_copy(server: Server, branch: ProjectBranch, folder: str) -> Link:
-    """Create the project's copy in a folder that the user has agreed to, and send it the branch."""
-    object_format = git.read_output(branch.project, "rev-parse", "--show-object-format")
-    server.run(
-        "create_copy", folder=folder, home=_name_home(server.home), project=branch.project, object_format=object_format
-    )
-    link = Link(branch.project, server.name, server.survey(SurveyQuestion(folder)).folder, (branch.name,))
-    links.save_link(os.environ, link)
-    send_branch(server, link, branch)
-    return link
 
 
 def survey_copy(server: Server, link: Link, question: SurveyQuestion) -> Survey:
@@ -170,7 +102,12 @@ def send_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_w
     if before.tip != branch.commit:
         server.push(link.project, link.copy, branch.commit)
     update = BranchUpdate(
-        link.copy, branch.name, branch.commit, _list_settings(link.project), _list_undone(branch), sets_own_work_aside
+        link.copy,
+        branch.name,
+        branch.commit,
+        settings.list_settings(link.project),
+        _list_undone(branch),
+        sets_own_work_aside,
     )
     server.run("receive_branch", update=update)
     return survey_copy(server, link, question)
@@ -185,16 +122,6 @@ def send_targets(server: Server, link: Link, name: str = "", *, sets_own_work_as
     for target in names:
         if (name or target in link.branches) and plans.read_branch_tip(link.project, target):
             send_branch(server, link, find_branch(link.project, target), sets_own_work_aside=sets_own_work_aside)
-
-
-def _list_settings(project: str) -> tuple[tuple[str, str], ...]:
-    config = projects.read_git_config(project)
-    settings = {key: value for key, value in config if key in _SENT_SETTINGS}
-    if "sot-tui.made" in settings:  # the only one that may be given several times
-        settings["sot-tui.made"] = " ".join(projects.parse_project_settings(config).generated)
-    if settings.get("sot-tui.method", "").strip().lower() == plans.PULL_REQUEST:  # the server has no forge
-        del settings["sot-tui.method"]
-    return tuple(settings.items())
 
 
 def _list_undone(branch: ProjectBranch) -> tuple[str, ...]:

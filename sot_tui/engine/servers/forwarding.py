@@ -16,7 +16,7 @@ from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_com
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned.values import BASE_FAILS, FILES, SETUP
-from sot_tui.servers import links, plan_warnings, secrets, sending
+from sot_tui.servers import links, plan_warnings, proposing, secrets, sending
 from sot_tui.servers.values import SurveyQuestion
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
         *(warning for warning in plan.warnings if warning.topic not in is_outdated),
     )
     if plan.base and not is_current:
-        unsent = pluralize(sending.count_unsent_commits(branch, survey), "new commit")
+        unsent = pluralize(proposing.count_unsent_commits(branch, survey), "new commit")
         plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")
     if plan.reading and draft.reading:  # the list keeps its path and text as they are here
         source = draft.reading.source._replace(run=plan.reading.source.run, nested=plan.reading.source.nested)
@@ -71,7 +71,7 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
 
 
 def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan) -> TaskPlan:
-    folder = sending.propose_copy(server, branch).folder
+    folder = proposing.propose_copy(server, branch).folder
     files = secrets.list_copied_files(branch.project)
     survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
     about_list = (warning for warning in draft.warnings if warning.topic not in {FILES, SETUP})

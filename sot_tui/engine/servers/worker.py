@@ -28,7 +28,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.servers.forwarding import forward_plan
-from sot_tui.servers import plan_warnings, receiving, secrets, sending
+from sot_tui.servers import plan_warnings, proposing, receiving, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.fetching import FetchedOffer
 from sot_tui.work.merges.context import MergeContext
@@ -49,9 +49,9 @@ def _run_command(engine: WorkerConnection, task: dict[str, Any]) -> object:
             found = plan_warnings.warn_of_clone(server, command.root, command.clone, command.base, command.list_path)
             return CloneWarnings(tuple(found))
         if isinstance(command, ProposeCopy):
-            return ProposedCopy(sending.propose_copy(server, sending.find_branch(command.root, command.base)))
+            return ProposedCopy(proposing.propose_copy(server, sending.find_branch(command.root, command.base)))
         if isinstance(command, SendProject):
-            link = sending.create_copy(server, sending.find_branch(command.root, command.base), command.folder)
+            link = proposing.create_copy(server, sending.find_branch(command.root, command.base), command.folder)
             return CommandOutcome(succeeded=True, message=f"Sent {link.project} to {link.machine}:{link.copy}")
         return _run_with_copy(context, server, command)
 

@@ -7,7 +7,7 @@ from functools import partial
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.servers import secrets, sending
+from sot_tui.servers import proposing, secrets, sending
 from sot_tui.servers.connection import Server
 from sot_tui.servers.values import Secrets
 from sot_tui.verbs.machines.remote_agents import explain_why_caller_is_not_user
@@ -29,14 +29,14 @@ def prepare_copy(server: Server, folder: str, *, may_ask: bool) -> Link:
     Secrets are offered once, and only to a user who can answer.
     """
     branch = sending.find_branch(folder)
-    proposal = sending.propose_copy(server, branch)
+    proposal = proposing.propose_copy(server, branch)
     if not proposal.is_ready:
         print_result(sanitize_line(f"Send {branch.project} to {server.name}:{proposal.folder}"))
         for label, text in proposal.describe():
             print_result(sanitize_line(f"  {label:<10} {text}"))
         if may_ask and not ask("Go ahead?"):
             raise RefusedError("nothing was sent")
-        sending.create_copy(server, branch, proposal.folder)
+        proposing.create_copy(server, branch, proposal.folder)
     link = sending.require_link(folder, server.name)
     if proposal.has_diverged:
         send_targets(server, link, branch.name, may_ask=may_ask)

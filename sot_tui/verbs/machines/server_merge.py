@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from contextlib import chdir, suppress
+from contextlib import suppress
 
 from sot_tui.base import options, user_input
 from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
@@ -16,9 +16,9 @@ from sot_tui.servers import links, sending
 from sot_tui.servers.fetching import FetchedOffer
 from sot_tui.servers.values import SurveyQuestion
 from sot_tui.verbs.machines import sent_projects
+from sot_tui.verbs.machines.arrived_work import confirm_arrival, undo_landing_of_server
 from sot_tui.verbs.machines.on_machine import run_on_remote_machine
 from sot_tui.verbs.shared.console import print_result, print_stderr
-from sot_tui.verbs.shared.planned.question import ask
 from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
 from sot_tui.verbs.worktree.merge_usage import SELECTING_OPTIONS
@@ -125,11 +125,7 @@ class _ServerMerge:
         print_plan(arrival.title, arrival.facts)
         if arrival.is_outdated or arrival.has_landed:
             return arrival.has_landed
-        waits = f"The work waits on {self._server.name}; run this again to land it"
-        if arrival.blocker:
-            raise RefusedError(f"{arrival.blocker}. {waits}")
-        if self._may_ask and not ask("Go ahead?"):
-            raise RefusedError(f"Cancelled. {waits}")
+        confirm_arrival(self._link, arrival, may_ask=self._may_ask)
         # The user may have taken long, so both sides are read again.
         print_result(
             sanitize_line(FetchedOffer(context, self._server, self._link, self._new_branch).land(arrival.commit))
@@ -140,5 +136,4 @@ class _ServerMerge:
         """Withdraw what waits to be fetched. What has landed is undone here, which also tells the server."""
         if self._read_offer():
             return self._run_there()
-        with chdir(self._link.project):
-            return merge_here([word for word in self._argv if word in {"--undo", "--dry-run", "--yes"}])
+        return undo_landing_of_server(self._link, self._argv, merge_here)

@@ -1,0 +1,45 @@
+"""At home: moves a branch to the work that has arrived from a server. Raises SotError or OSError."""
+
+from __future__ import annotations
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.servers.values import INCOMING_REFS
+from sot_tui.work import git
+from sot_tui.work.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.offers import Offer
+    from sot_tui.work.merges.context import MergeContext
+
+
+def inspect_checkout(
+    context: MergeContext, project: str, branch: str, offer: Offer, *, is_new: bool
+) -> targets.TargetCheckout:
+    """Say where the branch is checked out, and why it cannot move to the offer now."""
+    if is_new:
+        is_taken = plans.read_branch_tip(project, branch)
+        return targets.TargetCheckout(blocker=f"There is a branch {branch} already" if is_taken else "")
+    changes = inspection.list_changed_paths(project, offer.old, offer.new)
+    return targets.inspect_target_checkout(plans.find_repository(project), branch, changes, context.list_occupants())
+
+
+def undo_interrupted_move(folder: str) -> None:
+    fast_forward.undo_interrupted_fast_forward(folder)
+
+
+def move_branch(project: str, record: records.MergeRecord, folder: str, *, is_new: bool) -> None:
+    """Fast-forward the record's target, which is checked out in `folder` if that is given, or create it."""
+    options = hooks.list_options_without_hooks(project)
+    source = f"the work from {record.machine}"
+    if folder:
+        changes = inspection.list_changed_paths(project, record.old, record.new)
+        fast_forward.fast_forward_checked_out_branch(
+            folder, record.target, record.old, record.new, source, changes, options
+        )
+    else:
+        expected = "" if is_new else record.old
+        update = ("update-ref", "-m", f"merge {source}", f"refs/heads/{record.target}", record.new, expected)
+        git.read_output(project, *options, *update)
+    for ref in git.read_output(project, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
+        if git.is_known_ancestor(project, f"{ref}^", record.new):  # also an earlier attempt at these tasks
+            git.read_output(project, *options, "update-ref", "-d", ref)

@@ -1,0 +1,47 @@
+"""The git settings that travel with a branch: home lists them, and the copy takes them over."""
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import copies, git, project as projects
+from sot_tui.work.merges import plan as plans
+
+if TYPE_CHECKING:
+    from sot_tui.work.copies import ProjectCopy
+
+_SENT_SETTINGS = (
+    "user.name",
+    "user.email",
+    "merge.ff",
+    "sot-tui.copy",
+    "sot-tui.setup",
+    "sot-tui.check",
+    "sot-tui.teardown",
+    "sot-tui.method",
+    "sot-tui.made",
+    "sot-tui.untested",
+)
+
+
+def list_settings(project: str) -> tuple[tuple[str, str], ...]:
+    config = projects.read_git_config(project)
+    settings = {key: value for key, value in config if key in _SENT_SETTINGS}
+    if "sot-tui.made" in settings:  # the only one that may be given several times
+        settings["sot-tui.made"] = " ".join(projects.parse_project_settings(config).generated)
+    if settings.get("sot-tui.method", "").strip().lower() == plans.PULL_REQUEST:  # the server has no forge
+        del settings["sot-tui.method"]
+    return tuple(settings.items())
+
+
+def apply_settings(folder: str, copy: ProjectCopy, sent: dict[str, str]) -> None:
+    """Take over home's git settings, except those that the user has changed here. This approves no command."""
+    for key, value in sent.items():
+        present = git.run(folder, "config", "--local", "--get", "--", key)
+        current = os.fsdecode(present.out).removesuffix("\n") if present.ok else None
+        was_edited_here = current not in (None, copy.settings.get(key))
+        if current != value and not was_edited_here:
+            git.read_output(folder, "config", "--local", "--replace-all", "--", key, value)
+    if sent != copy.settings:
+        copies.write_copy(f"{folder}/.git", copy._replace(settings=sent))
