@@ -7,33 +7,29 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.offers import OFFERED_REFS
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.servers.values import INCOMING_REFS, Survey
-from sot_tui.wire.machines import ssh, stored
+from sot_tui.servers import partial_clones, shallow_clones
+from sot_tui.servers.values import INCOMING_REFS, Survey, SurveyQuestion
+from sot_tui.wire.machines import git_access, stored
 from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.wire.machines.status import MachineUnreachable
 from sot_tui.work import git
 from sot_tui.work.merges import hooks
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
     from typing import Self
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.servers.values import SurveyQuestion
 
 _COMMIT = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
-_PROBE_SECS = 30.0
-_GIT_HOST = "sot-tui-server"
-"""Stands for the machine in git's address. Our own ssh command knows the real one."""
+_GARBLED_TRANSFER = re.compile("protocol error|bad line length|bad band")
 
 
 class Server:
@@ -82,49 +78,47 @@ class Server:
         except JsonDecodingError as error:
             raise RefusedError(f"what {self.name} sent is not understood: {error}") from error
         offered = (survey.offer.old, survey.offer.new) if survey.offer else ()
-        commits = (*survey.commits, *offered, *(task.result for task in survey.tasks if task.result))
+        results = (task.result for task in survey.tasks if task.result)
+        commits = (*survey.held_commits, *survey.shallow_commits, *offered, *results)
         if not (all(map(_COMMIT.fullmatch, commits)) and survey.folder.startswith("/")):
             raise RefusedError(f"what {self.name} sent is not understood")
         return survey
 
-    def require_git(self) -> None:
-        """Refuse with the cause unless ssh can run git there."""
-        argv = ssh.build_ssh_command(self.home, os.environ, self._machine, "git --version")
-        try:
-            probe = runner.run_program(argv, _PROBE_SECS)
-        except OSError as error:
-            raise RefusedError(f"{self.name} cannot be reached: {error.strerror or error}") from error
-        if ssh.RESTRICTED_KEY.encode() in probe.stderr:
-            raise RefusedError(
-                f"your ssh key for {self.name} may run only `sot-tui machine serve`, "
-                "and sending a project needs a key that may also run git"
-            )
-        if probe.code == ssh.NOT_FOUND:
-            raise RefusedError(f"{self.name} has no git on the PATH that ssh gives it")
-        if probe.code:
-            reason = ssh.build_ssh_exit_error(self._machine, probe.code, probe.stderr).message
-            raise RefusedError(f"{self.name} cannot be reached: {reason}")
+    def require_git(self) -> git_access.RemoteGit:
+        """Refuse with the cause unless ssh can run a git there that is new enough."""
+        return git_access.require_git(self.home, os.environ, self._machine)
 
     def push(self, project: str, copy: str, commit: str) -> None:
+        self._require_user()
+        survey = self.survey(SurveyQuestion(copy))
+        partial_clones.download_missing_objects(project, commit, survey)
         options = ("--no-verify", "--no-follow-tags", "--recurse-submodules=no", "--signed=no")
-        self._transfer(project, "push", *options, f"{_GIT_HOST}:{copy}", f"{commit}:{INCOMING_REFS}/{commit}")
+        address = ("--receive-pack=git receive-pack", f"{git_access.HOST}:{copy}")
+        with shallow_clones.cut_history(project, survey.shallow_commits) as cut:
+            self._transfer(project, "push", *options, *address, f"{commit}:{INCOMING_REFS}/{commit}", extra_env=cut)
 
     def fetch_offer(self, project: str, copy: str, commit: str, known: str) -> None:
         """Fetch an offered commit. The server is told only that we have the commit `known`, which we have sent it."""
+        self._require_user()
         options = ("--no-tags", "--no-recurse-submodules", "--no-write-fetch-head", f"--negotiation-tip={known}")
-        refspec = f"+{OFFERED_REFS}/{commit}:{INCOMING_REFS}/{commit}"
-        self._transfer(project, "fetch", *options, f"{_GIT_HOST}:{copy}", refspec)
+        address = ("--upload-pack=git upload-pack", f"{git_access.HOST}:{copy}")
+        self._transfer(project, "fetch", *options, *address, f"+{OFFERED_REFS}/{commit}:{INCOMING_REFS}/{commit}")
 
-    def _transfer(self, project: str, *args: str) -> None:
+    def _require_user(self) -> None:
         if reason := self._why_not_user():
             raise RefusedError(f"only a person may do this, and not this process: {reason}")
-        *argv, _ = ssh.build_ssh_command(self.home, os.environ, self._machine, "")
-        # Git appends the host and the command to run there.
-        environ = {"GIT_SSH_COMMAND": f'run() {{ exec {shlex.join(argv)} "$2"; }}; run', "GIT_SSH_VARIANT": "simple"}
+
+    def _transfer(self, project: str, *args: str, extra_env: Mapping[str, str] | None = None) -> None:
+        environ = git_access.build_transfer_environment(self.home, os.environ, self._machine)
+        environ |= extra_env or {}
         settings = ("-c", "fetch.fsckObjects=true", "-c", "gc.auto=0", "-c", "maintenance.auto=false")
         options = (*hooks.list_options_without_hooks(project), *settings)
         result = git.run(project, *options, *args, timeout=git.WRITE_TIMEOUT_S, extra_env=environ)
-        if not result.ok:
-            self.require_git()
-            reason = sanitize_line(result.error.removeprefix("fatal: "))
-            raise RefusedError(f"git could not {args[0]} the commits, and no branch has moved: {reason}")
+        if result.ok:
+            return
+        greeting = self.require_git().greeting
+        reason = sanitize_line(result.error.removeprefix("fatal: "))
+        if _GARBLED_TRANSFER.search(reason):
+            example = f", which begin with “{greeting}”" if greeting else ""
+            reason += f". Look for a background job that prints in {self.name}'s shell start-up files{example}"
+        raise RefusedError(f"git could not {args[0]} the commits, and no branch has moved: {reason}")

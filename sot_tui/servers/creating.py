@@ -11,7 +11,7 @@ import tempfile
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers.surveying import digest_file, is_free
+from sot_tui.servers.surveying import digest_file, is_free, read_object_format
 from sot_tui.work import copies, git
 
 if TYPE_CHECKING:
@@ -20,19 +20,23 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.work.copies import ProjectCopy
 
+_PLAIN_REFS = {"GIT_DEFAULT_REF_FORMAT": "files"}
+"""The git that ssh runs may be older than ours, and unable to read a reftable."""
+
 
 def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
     """Create an empty repository for a project. Repeating this does nothing, and no other folder is touched."""
-    if not is_free(folder):
-        existing = copies.read_copy(f"{folder}/.git") if os.path.isdir(f"{folder}/.git") else None
-        if existing and (existing.home, existing.project) == (copy.home, copy.project):
+    if _is_copy_of(folder, copy):
+        if read_object_format(folder) == object_format:
             return
+        discard_empty_copy(folder, copy)  # an earlier release may have used this machine's default format
+    if not is_free(folder):
         raise RefusedError(f"{folder} is in use; choose a folder that is new or empty")
     # It is built beside its place, so that an interruption leaves no repository that is not marked as a copy.
     draft = f"{folder}.new-{os.urandom(4).hex()}"
     os.makedirs(draft)
     try:
-        git.read_output(draft, "init", "--quiet", f"--object-format={object_format}")  # the default may differ here
+        git.read_output(draft, "init", "--quiet", f"--object-format={object_format}", extra_env=_PLAIN_REFS)
         git.read_output(draft, "config", "receive.shallowUpdate", "true")  # home may have a shallow clone
         copies.write_copy(f"{draft}/.git", copy)
         os.rename(draft, folder)
@@ -40,8 +44,30 @@ def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
         shutil.rmtree(draft, ignore_errors=True)
 
 
+def discard_empty_copy(folder: str, copy: ProjectCopy) -> bool:
+    """Remove a project's copy unless it holds a commit or a file. Return whether it was removed."""
+    if not _is_copy_of(folder, copy) or os.listdir(folder) != [".git"]:
+        return False
+    if git.read_output(folder, "rev-list", "--all", "--reflog", "--indexed-objects", "--objects", "--max-count=1"):
+        return False
+    # As in `create_copy`, an interruption must leave no half of a repository in its place.
+    discarded = f"{folder}.old-{os.urandom(4).hex()}"
+    os.rename(folder, discarded)
+    shutil.rmtree(discarded)
+    return True
+
+
+def _find_copy(folder: str) -> ProjectCopy | None:
+    return copies.read_copy(f"{folder}/.git") if os.path.isdir(f"{folder}/.git") else None
+
+
+def _is_copy_of(folder: str, wanted: ProjectCopy) -> bool:
+    copy = _find_copy(folder)
+    return copy is not None and (copy.home, copy.project) == (wanted.home, wanted.project)
+
+
 def require_copy(folder: str) -> ProjectCopy:
-    copy = copies.read_copy(f"{folder}/.git") if os.path.isdir(f"{folder}/.git") else None
+    copy = _find_copy(folder)
     if copy is None:
         raise RefusedError(f"{folder} is not the copy of a project")
     return copy

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.servers import links, secrets, sending
+from sot_tui.servers import lfs, links, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
+from sot_tui.servers.surveying import read_object_format
 from sot_tui.servers.values import CopyProposal, SurveyQuestion
+from sot_tui.wire.machines.handshake import describe_missing_feature
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -23,8 +26,11 @@ _MAX_PROPOSALS = 20
 
 
 def count_unsent_commits(branch: ProjectBranch, survey: Survey) -> int:
-    known = (f"^{commit}" for commit in survey.commits)
-    return int(git.read_output(branch.project, "rev-list", "--count", "--ignore-missing", branch.commit, *known, "--"))
+    """Count the commits of the branch that the surveyed folder lacks."""
+    known = (f"^{commit}" for commit in survey.held_commits)
+    count = ("--no-replace-objects", "rev-list", "--count", "--ignore-missing")  # a transfer ignores replacements too
+    with shallow_clones.cut_history(branch.project, survey.shallow_commits) as cut:
+        return int(git.read_output(branch.project, *count, branch.commit, *known, "--", extra_env=cut))
 
 
 def _name_home(home: CommHome) -> str:
@@ -39,19 +45,45 @@ def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
     for folder in [*([link.copy] if link else []), *_list_possible_folders(branch.project, own[0])]:
         survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
         is_linked = link is not None and survey.folder == link.copy and survey.home is not None
-        if is_linked or survey.is_free or (survey.home, survey.project) == own:
-            server.require_git()
-            return CopyProposal(
-                folder=folder,
-                is_ready=is_linked and survey.has_commits,
-                project=branch.project,
-                branch=branch.name,
-                commit_count=count_unsent_commits(branch, survey),
-                secrets=secrets.find_lacking_secrets(server.home, files, survey),
-                has_offered_secrets=link is not None and is_linked and link.has_offered_secrets,
-                has_diverged=sending.find_divergence(server.name, branch, survey) is not None,
-            )
+        is_usable = is_linked or survey.is_free or (survey.home, survey.project) == own
+        if not is_usable or _has_commits_in_other_format(branch, survey):
+            continue
+        _require_ability(server, branch, survey)
+        is_ready = is_linked and survey.has_commits
+        return CopyProposal(
+            folder=folder,
+            is_ready=is_ready,
+            project=branch.project,
+            branch=branch.name,
+            commit_count=count_unsent_commits(branch, survey),
+            secrets=secrets.find_lacking_secrets(server.home, files, survey),
+            has_offered_secrets=link is not None and is_linked and link.has_offered_secrets,
+            has_diverged=sending.find_divergence(server.name, branch, survey) is not None,
+            download_remote=None if is_ready else _find_download_remote(branch, survey),
+        )
     raise RefusedError(f"{server.name} has no free folder for {os.path.basename(branch.project)}")
+
+
+def _has_commits_in_other_format(branch: ProjectBranch, survey: Survey) -> bool:
+    """Return whether the project has been converted or replaced since it was sent. Its old copy is left alone."""
+    return survey.has_commits and survey.object_format not in {None, read_object_format(branch.project)}
+
+
+def _require_ability(server: Server, branch: ProjectBranch, survey: Survey) -> None:
+    """Refuse with the cause if the server could not hold the project."""
+    has_lfs_filter = server.require_git().has_lfs_filter
+    if survey.keeps_lfs_pointers or survey.has_commits:
+        return
+    if has_lfs_filter and lfs.is_used(branch.project, branch.commit):
+        upgrade = describe_missing_feature(server.engine.machine, server.engine.daemon)
+        raise RefusedError(f"a project with files in Git LFS needs a copy that holds their pointers. {upgrade}")
+
+
+def _find_download_remote(branch: ProjectBranch, survey: Survey) -> str | None:
+    remotes = partial_clones.list_promisor_remotes(branch.project)
+    if remotes and partial_clones.list_missing_objects(branch.project, branch.commit, survey):
+        return remotes[0]
+    return None
 
 
 def _list_possible_folders(project: str, home: str) -> list[str]:
@@ -63,12 +95,22 @@ def _list_possible_folders(project: str, home: str) -> list[str]:
 
 
 def create_copy(server: Server, branch: ProjectBranch, folder: str) -> Link:
-    """Create the project's copy in a folder that the user has agreed to, and send it the branch."""
-    object_format = git.read_output(branch.project, "rev-parse", "--show-object-format")
-    server.run(
-        "create_copy", folder=folder, home=_name_home(server.home), project=branch.project, object_format=object_format
-    )
-    link = Link(branch.project, server.name, server.survey(SurveyQuestion(folder)).folder, (branch.name,))
+    """Create the project's copy in a folder that the user has agreed to, and send it the branch.
+
+    What is known to fail is refused first. If the commits do not arrive after all, the empty copy is removed.
+    """
+    survey = server.survey(SurveyQuestion(folder, branch.name))
+    _require_ability(server, branch, survey)
+    partial_clones.download_missing_objects(branch.project, branch.commit, survey)
+    identity = {"folder": folder, "home": _name_home(server.home), "project": branch.project}
+    server.run("create_copy", **identity, object_format=read_object_format(branch.project))
+    try:
+        server.push(branch.project, survey.folder, branch.commit)
+    except RefusedError:
+        with suppress(RefusedError):  # the link is down, or the release is older. The next attempt uses that copy
+            server.run("discard_empty_copy", **identity)
+        raise
+    link = Link(branch.project, server.name, survey.folder, (branch.name,))
     links.save_link(os.environ, link)
     sending.send_branch(server, link, branch)
     return link

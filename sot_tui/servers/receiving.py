@@ -7,13 +7,14 @@ edits are never overwritten. The functions raise SotError or OSError.
 from __future__ import annotations
 
 import os
+import tempfile
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git import offers
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.servers import settings
+from sot_tui.servers import lfs, settings
 from sot_tui.servers.creating import require_copy
 from sot_tui.servers.surveying import count_own_commits
 from sot_tui.servers.values import INCOMING_REFS, name_branch_for_own_work
@@ -49,6 +50,7 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
     folder = update.folder
     common = f"{folder}/.git"
     settings.apply_settings(folder, require_copy(folder), dict(update.settings))
+    lfs.keep_pointers(folder)
     tip = plans.read_branch_tip(folder, update.branch)
     is_current = tip == update.commit == require_copy(folder).sent.get(update.branch)
     if is_current and folder not in offers.read_offers(os.environ):
@@ -57,8 +59,7 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
         _move_branch(context, update)
         copy = require_copy(folder)
         copies.write_copy(common, copy._replace(sent={**copy.sent, update.branch: update.commit}))
-        for ref in git.read_output(folder, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split():
-            git.read_output(folder, "update-ref", "-d", ref)
+        _keep_only_incoming_ref(folder, update.commit)
         offer = offers.read_offers(os.environ).get(folder)
         if offer is None:
             return {}
@@ -75,6 +76,40 @@ def receive_branch(context: MergeContext, update: BranchUpdate) -> dict[str, str
     return messages
 
 
+def _list_incoming_refs(folder: str) -> list[str]:
+    return git.read_output(folder, "for-each-ref", "--format=%(refname)", INCOMING_REFS).split()
+
+
+def _keep_only_incoming_ref(folder: str, commit: str) -> None:
+    """Keep one ref that home knows. Otherwise git sends the whole history again once the branch has own commits."""
+    kept = f"{INCOMING_REFS}/{commit}"
+    git.read_output(folder, "update-ref", kept, commit)
+    for ref in _list_incoming_refs(folder):
+        if ref != kept:
+            git.read_output(folder, "update-ref", "-d", ref)
+
+
+def _check_out_first_branch(folder: str, branch: str, commit: str) -> None:
+    if os.listdir(folder) != [".git"]:
+        for ref in _list_incoming_refs(folder):
+            _delete_files_of_failed_checkout(folder, ref)
+    result = git.run(folder, "checkout", "--quiet", "-B", branch, commit, "--", timeout=git.WRITE_TIMEOUT_S)
+    if not result.ok:
+        raise RefusedError(result.error)
+
+
+def _delete_files_of_failed_checkout(folder: str, ref: str) -> None:
+    """Delete the untracked files that are exactly as in `ref`. Git would refuse to overwrite them."""
+    untracked = set(git.read_nul_separated_output(folder, "ls-files", "--others", "-z"))
+    with tempfile.TemporaryDirectory() as temporary:
+        index = {"GIT_INDEX_FILE": f"{temporary}/index"}
+        git.read_output(folder, "read-tree", ref, extra_env=index)
+        sent = set(git.read_nul_separated_output(folder, "ls-files", "-z", extra_env=index))
+        edited = set(git.read_nul_separated_output(folder, "ls-files", "--modified", "-z", extra_env=index))
+    for name in (untracked & sent) - edited:
+        os.unlink(f"{folder}/{name}")
+
+
 def _move_branch(context: MergeContext, update: BranchUpdate) -> None:
     folder, branch, commit, *_ = update
     git.read_output(folder, "rev-parse", "--verify", f"{commit}^{{commit}}")
@@ -82,9 +117,7 @@ def _move_branch(context: MergeContext, update: BranchUpdate) -> None:
     if tip == commit:
         return
     if not git.run(folder, "rev-parse", "-q", "--verify", "HEAD").ok:  # the first branch is the one to check out
-        first = git.run(folder, "checkout", "--quiet", "-B", branch, commit, "--", timeout=git.WRITE_TIMEOUT_S)
-        if not first.ok:
-            raise RefusedError(first.error)
+        _check_out_first_branch(folder, branch, commit)
         return
     own_count = count_own_commits(folder, branch, commit, require_copy(folder).sent.get(branch))
     if own_count and not update.sets_own_work_aside:

@@ -16,6 +16,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.fleet.planned.values import MAX_TASKS
 from sot_tui.notify import settings as push_settings
+from sot_tui.servers.shallow_clones import list_shallow_commits
 from sot_tui.servers.values import ServerTask, Survey
 from sot_tui.work import copies, git
 from sot_tui.work.branches import start_point
@@ -29,8 +30,10 @@ if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecords
     from sot_tui.comm.home import CommHome
     from sot_tui.servers.values import SurveyQuestion
+    from sot_tui.work.copies import ProjectCopy
 
 _LISTED_COMMITS = 200
+_LISTED_TIPS = 500
 _LISTED_TASKS = MAX_TASKS + 100
 """A whole list, and what is left of earlier ones. Home has learnt of older tasks before."""
 
@@ -65,7 +68,8 @@ def survey_folder(
     home: CommHome, environ: Mapping[str, str], question: SurveyQuestion, occupants: Sequence[AgentOrShellInFolder]
 ) -> Survey:
     folder = resolve_folder(question.folder, environ)
-    survey = Survey(folder, is_free(folder), has_phone=push_settings.read_push_target(home, environ) is not None)
+    has_phone = push_settings.read_push_target(home, environ) is not None
+    survey = Survey(folder, is_free(folder), keeps_lfs_pointers=True, has_phone=has_phone)
     if not os.path.lexists(f"{folder}/.git"):
         return survey
     common = git.find_common_git_folder(folder)
@@ -89,10 +93,17 @@ def survey_folder(
         ),
         home=copy.home,
         project=copy.project,
+        other_tips=_list_tips(folder, copy),
+        shallow_commits=list_shallow_commits(folder),
+        object_format=read_object_format(folder),
         own_commit_count=count_own_commits(folder, question.branch, copy.sent.get(question.branch)),
         offer=offers.read_offers(environ).get(folder),
         tasks=tuple(_list_tasks(home, environ, folder, records)[-_LISTED_TASKS:]),
     )
+
+
+def read_object_format(folder: str) -> str:
+    return git.read_output(folder, "rev-parse", "--show-object-format")
 
 
 def count_own_commits(folder: str, branch: str, *sent: str | None) -> int:
@@ -111,6 +122,11 @@ def _list_newest_commits(folder: str, branch: str) -> tuple[str, ...]:
     except start_point.NoBaseError:
         return ()
     return tuple(git.read_output(folder, "rev-list", f"--max-count={_LISTED_COMMITS}", start.commit, "--").split())
+
+
+def _list_tips(folder: str, copy: ProjectCopy) -> tuple[str, ...]:
+    tips = git.read_output(folder, "rev-list", "--no-walk", "--ignore-missing", "--all", *copy.sent.values(), "--")
+    return tuple(tips.split()[:_LISTED_TIPS])
 
 
 def _list_tasks(home: CommHome, environ: Mapping[str, str], folder: str, records: TaskRecords) -> list[ServerTask]:

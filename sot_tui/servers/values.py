@@ -57,6 +57,14 @@ class Survey(NamedTuple):
     """The newest commits of the branch, newest first. Empty if there is no such branch."""
     has_commits: bool = False
     """Whether any branch has one."""
+    other_tips: tuple[str, ...] = ()
+    """The commits at which a copy's refs are, and those that it was last sent."""
+    shallow_commits: tuple[str, ...] = ()
+    """The commits at which a shallow copy's history ends."""
+    object_format: str | None = None
+    """A copy's hash format. Release 0.7 does not tell."""
+    keeps_lfs_pointers: bool = False
+    """False for release 0.7, which lets git-lfs look for the files, so that every checkout fails."""
     own_commit_count: int = 0
     """How many commits of the branch home has not sent."""
     files: tuple[str, ...] = ()
@@ -73,6 +81,11 @@ class Survey(NamedTuple):
     @property
     def tip(self) -> str | None:
         return self.commits[0] if self.commits else None
+
+    @property
+    def held_commits(self) -> tuple[str, ...]:
+        """Commits that need not be sent, and neither do their ancestors."""
+        return (*self.commits, *self.other_tips)
 
 
 class BranchUpdate(NamedTuple):
@@ -109,12 +122,16 @@ class CopyProposal(NamedTuple):
     secrets: Secrets = Secrets()
     has_offered_secrets: bool = False
     has_diverged: bool = False
+    download_remote: str | None = None
+    """The remote from which a partial clone must first download the rest of the branch's history."""
 
     def describe(self) -> tuple[tuple[str, str], ...]:
         """Say what creating the copy does, as labels and texts."""
+        download = f"Downloads from {self.download_remote} what this partial clone lacks of that history."
         return (
             ("Creates", "A repository there, which sot-tui keeps up to date from here."),
             ("Sends", f"Your {self.branch}, with {pluralize(self.commit_count, 'commit')}; later, its new ones."),
+            *([("First", download)] if self.download_remote else []),
             ("Also", "Your name and address for commits, and the project's commands, for you to approve there."),
             ("Not sent", "Uncommitted and ignored files, other branches, and keys."),
         )

@@ -154,6 +154,15 @@ class CreateCopy(Command[CommandOutcome], name="create_copy", if_refused="nothin
 
 
 @frozen
+class DiscardEmptyCopy(Command[CommandOutcome], name="discard_empty_copy", if_refused="nothing was removed"):
+    """Take back `create_copy` after a first transfer has failed. A copy that holds anything stays."""
+
+    folder: str
+    home: str
+    project: str
+
+
+@frozen
 class ReceiveBranch(UsesCallerEnvironment, Command[CommandOutcome], name="receive_branch", if_refused="nothing moved"):
     """Move a copy's branch to where it is at home. Finish, withdraw or undo the landings that this decides."""
 

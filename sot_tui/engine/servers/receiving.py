@@ -11,6 +11,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.client import (
     CommandOutcome,
     CreateCopy,
+    DiscardEmptyCopy,
     EventTopic,
     FolderSurvey,
     ReceiveBranch,
@@ -59,6 +60,19 @@ async def _create_copy(context: CommandContext, command: CreateCopy) -> CommandO
     copy = ProjectCopy(command.home, command.project)
     await _run_in_thread(context, partial(creating.create_copy, folder, copy, command.object_format))
     return CommandOutcome(succeeded=True, message=f"Created {folder} for a project of {command.home}")
+
+
+@command_handler(DiscardEmptyCopy, log=EventTopic.MERGE, rescan=False)
+async def _discard_empty_copy(context: CommandContext, command: DiscardEmptyCopy) -> CommandOutcome:
+    from sot_tui.servers import creating, surveying  # noqa: PLC0415  (as above)
+
+    folder = surveying.resolve_folder(command.folder, context.environ)
+    copy = ProjectCopy(command.home, command.project)
+    is_removed = await _run_in_thread(context, partial(creating.discard_empty_copy, folder, copy))
+    message = (
+        f"Removed {folder}, in which nothing has arrived" if is_removed else f"{folder} is no empty copy, and stays"
+    )
+    return CommandOutcome(succeeded=is_removed, message=message)
 
 
 @command_handler(SaveSecrets, log=EventTopic.OPERATOR, rescan=False)

@@ -15,6 +15,7 @@ from sot_tui.wire.machines.status import MachineNeedsUpgrade
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.setup.doctor.finding import DoctorCheckInputs
+    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
@@ -42,10 +43,10 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         return []
     from threading import Thread  # noqa: PLC0415  (most users have no other machine)
 
-    findings: dict[RemoteMachine, DoctorFinding] = {}
+    findings: dict[RemoteMachine, list[DoctorFinding]] = {}
 
     def check(machine: RemoteMachine) -> None:
-        findings[machine] = _check_machine_connection(subject.home, machine)
+        findings[machine] = _check_machine(subject.home, machine)
 
     # In parallel, so that the time-outs of unreachable machines do not add up.
     threads = [Thread(target=check, args=(machine,), daemon=True) for machine in added]
@@ -53,20 +54,37 @@ def check_machines(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         thread.start()
     for thread in threads:
         thread.join()
-    return [findings[machine] for machine in added]
+    return [finding for machine in added for finding in findings[machine]]
 
 
-def _check_machine_connection(home: CommHome, machine: RemoteMachine) -> DoctorFinding:
+def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
     from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection  # noqa: PLC0415  (as above)
 
     add = f"sot-tui machine add {quote_for_shell(machine.target)}"
     try:
         with RemoteDaemonConnection(home, os.environ, machine, serve_command=ssh.SERVE_IF_RUNNING) as session:
             version = session.connect().version
+            sending = _check_sending(home, session)
     except SotError as error:
         level = FindingLevel.FAULT if isinstance(error, MachineNeedsUpgrade) else FindingLevel.WARN
-        return DoctorFinding(level, "machines", f"{machine.name}: {error.message}", add)
+        return [DoctorFinding(level, "machines", f"{machine.name}: {error.message}", add)]
     same = (
         "" if version == about.get_package_version() else f", which works with this one's {about.get_package_version()}"
     )
-    return ok("machines", f"{machine.name} answers, with sot-tui {version}{same}")
+    return [ok("machines", f"{machine.name} answers, with sot-tui {version}{same}"), *sending]
+
+
+def _check_sending(home: CommHome, session: RemoteDaemonConnection) -> list[DoctorFinding]:
+    """Ask the machine what a first plan asks, and report why that would be refused."""
+    from sot_tui.wire.machines import git_access  # noqa: PLC0415  (as above)
+
+    machine = session.machine
+    refusal = f"no project can be sent to {machine.name}"
+    try:
+        session.send_request("tui.do", command="survey_folder", fields={"question": {"folder": "/"}})
+        git_access.require_git(home, os.environ, machine)
+    except git_access.RestrictedKeyError as error:  # the user's own choice
+        return [ok("machines", f"{refusal}: {error.message}")]
+    except SotError as error:
+        return [warn("machines", f"{refusal}: {error.message}")]
+    return []

@@ -16,7 +16,7 @@ _NOISE = r"\s*$|(remote|hint|warning):\s*$|hint: |[Ww]arning: |(To|From) \S+$|Th
 _HOOK_REFUSAL = r"(fatal|error): .*(aborted by .*hook|hook refused)| ! \[remote rejected\] .*hook declined"
 _CONSEQUENCE = (
     r"fatal: (Could not read from remote repository|[Tt]he remote end hung up)"
-    r"|error: failed to push some refs|Not committing merge|Automatic merge failed"
+    r"|error: (failed to push some refs|remote unpack failed)|Not committing merge|Automatic merge failed"
 )
 """Lines that say only that git gave up. ssh, a hook or the remote has said why before them."""
 _MAX_LISTED_ITEMS = 3

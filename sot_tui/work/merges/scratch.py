@@ -194,7 +194,7 @@ class ScratchWorktree:
 
     def add_ignored_files_and_submodules(self) -> None:
         """Add what the project's commands need besides tracked files: ignored files, submodules and LFS content."""
-        if "filter.lfs.clean" in self.plan.config and os.path.isdir(f"{self.plan.common}/lfs/objects"):
+        if self.plan.config.get("filter.lfs.clean") and os.path.isdir(f"{self.plan.common}/lfs/objects"):
             self.run_git_without_hooks("lfs", "checkout")  # only what the user has downloaded
         errors = ignored_files.copy_project_files(self.plan.checkout, self.path)
         if errors:

@@ -1,0 +1,95 @@
+"""Runs git on another machine over our ssh connection, and says why that cannot work.
+
+The shell that ssh starts there may print a greeting, which git would take for its protocol. So each command first
+prints a line of our own, and everything up to that line is dropped.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+
+from sot_tui.base import runner
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
+from sot_tui.wire.machines import ssh
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.comm.home import CommHome
+    from sot_tui.wire.machines.stored import RemoteMachine
+
+HOST = "sot-tui-server"
+"""Stands for the machine in git's address. Our own ssh command knows the real one."""
+_OLDEST_VERSION = (2, 29)
+"""The first git that can create a repository in either hash format."""
+_PROBE_SECS = 30.0
+_MAX_QUOTED_CHARS = 60
+_START = "sot-tui-output-begins"
+_PRINT_START = f"echo; echo {_START}"
+"""A greeting may lack its last line break. This means the same in sh, fish and tcsh."""
+_SKIP_GREETING = f'while IFS= read -r line && [ "$line" != {_START} ]; do :; done; exec cat -u'
+_HAS_LFS_FILTER = "has-lfs-filter"
+_PROBE = f"git --version || exit; if git config filter.lfs.smudge >/dev/null; then echo {_HAS_LFS_FILTER}; fi"
+
+
+class RestrictedKeyError(RefusedError):
+    """The user has chosen an ssh key that cannot run git."""
+
+
+class RemoteGit(NamedTuple):
+    """What a machine on which git works has said about it."""
+
+    greeting: str
+    """The first line that its shell prints, or ""."""
+    has_lfs_filter: bool
+
+
+def require_git(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> RemoteGit:
+    """Raise RefusedError with the cause unless projects can be sent to the machine's git."""
+    name = machine.name
+    command = f"{_PRINT_START}; exec sh -c {ssh.quote_for_login_shell(_PROBE)}"
+    try:
+        probe = runner.run_program(ssh.build_ssh_command(home, environ, machine, command), _PROBE_SECS)
+    except OSError as error:
+        raise RefusedError(f"{name} cannot be reached: {error.strerror or error}") from error
+    if ssh.RESTRICTED_KEY.encode() in probe.stderr:
+        raise RestrictedKeyError(
+            f"your ssh key for {name} may run only `sot-tui machine serve`, "
+            "and sending a project needs a key that may also run git"
+        )
+    if probe.code == ssh.NOT_FOUND:
+        raise RefusedError(f"{name} has no git on the PATH that ssh gives it")
+    if probe.code:
+        problem = f"{name} cannot be reached" if probe.code == ssh.SSH_FAILED else f"git does not run on {name}"
+        raise RefusedError(f"{problem}: {ssh.build_ssh_exit_error(machine, probe.code, probe.stderr).message}")
+    greeting, _, output = probe.stdout.decode("utf-8", "replace").partition(f"\n{_START}\n")
+    _require_version(name, output)
+    return RemoteGit(_quote_first_line(greeting), has_lfs_filter=_HAS_LFS_FILTER in output.split())
+
+
+def _require_version(name: str, output: str) -> None:
+    match = re.match(r"git version (\d{1,4})\.(\d{1,4})", output)
+    if match is None:
+        raise RefusedError(
+            f"{name} answers `git --version` with “{_quote_first_line(output)}”; "
+            "its shell's start-up files, or a wrapper around git, must not print that"
+        )
+    if (int(match[1]), int(match[2])) < _OLDEST_VERSION:
+        needed = ".".join(map(str, _OLDEST_VERSION))
+        raise RefusedError(f"{name} has git {match[1]}.{match[2]}, and sending a project needs git {needed} or newer")
+
+
+def _quote_first_line(output: str) -> str:
+    return sanitize_line(output.strip().partition("\n")[0], _MAX_QUOTED_CHARS)
+
+
+def build_transfer_environment(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> dict[str, str]:
+    """Return the variables with which git reaches the machine as `HOST`, and no other host over ssh."""
+    *argv, _ = ssh.build_ssh_command(home, environ, machine, "")
+    # Git appends the host and the command to run there. A partial clone would also ask its own remote this way.
+    connect = f'{shlex.join(argv)} "{_PRINT_START}; exec $2"'
+    script = f'run() {{ [ "$1" = {HOST} ] && {connect} | {{ {_SKIP_GREETING}; }}; }}; run'
+    return {"GIT_SSH_COMMAND": script, "GIT_SSH_VARIANT": "simple", "GIT_NO_LAZY_FETCH": "1"}
