@@ -8,6 +8,7 @@ import pytest
 from sot_tui.base.errors import RefusedError
 from sot_tui.servers import creating, lfs
 from sot_tui.servers.values import INCOMING_REFS
+from sot_tui.wire.machines.greetings import MARK_LINE, GreetingFilter
 from sot_tui.work.copies import ProjectCopy
 from tests.servers.direct_server import server
 from tests.support import git_3
@@ -164,6 +165,13 @@ def test_commits_travel_both_ways_past_a_greeting(server):
     server.sh(f"git update-ref refs/sot-tui/offered/{offered} HEAD", at=server.copy)
     server.fetch_offer(str(server.project), str(server.copy), offered, server.find_branch().commit)
     assert server.sh(f"git show {INCOMING_REFS}/{offered}:one") == "text"
+
+
+def test_greeting_is_dropped_wherever_the_output_is_split():
+    output = b"Welcome" + MARK_LINE + b"answer" + MARK_LINE
+    for at in range(len(output)):
+        greeting_filter = GreetingFilter()
+        assert greeting_filter.feed(output[:at]) + greeting_filter.feed(output[at:]) == b"answer" + MARK_LINE
 
 
 @pytest.mark.parametrize(

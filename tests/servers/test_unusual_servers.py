@@ -20,6 +20,10 @@ def test_night_of_an_lfs_project_lands_from_a_server_that_greets(pair):
     assert "Landed 1 task from atlas on main" in pair.merge("--passed")
     assert (pair.project / "logo.png").read_text() == "newer picture\n"
     assert (pair.copy / "logo.png").read_text().startswith("version https://git-lfs")
+    pair.commit("later")
+    pair.write_list("two")
+    assert "(1 new commit)" in pair.plan("--dry-run")
+    assert pair.run("--on", "atlas", "--version") == pair.run("--version")
     assert "no project can be sent" not in pair.run("doctor", code=None)
 
 

@@ -20,7 +20,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import write_stdout
-from sot_tui.wire.machines import ssh, stored
+from sot_tui.wire.machines import greetings, ssh, stored
 
 if TYPE_CHECKING:
     from subprocess import Popen
@@ -57,7 +57,8 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder
     if is_merge:  # its plan names only branches and folders, which this machine may have too
         write_stdout(f"On {machine.name}:\n")
     command = ssh.build_remote_command(machine, args, from_terminal=is_merge and os.isatty(0), folder=folder)
-    argv = ssh.build_ssh_command(home, os.environ, machine, command, may_prompt=os.isatty(0))
+    marked = f"{greetings.PRINT_MARK}; {command}"
+    argv = ssh.build_ssh_command(home, os.environ, machine, marked, may_prompt=os.isatty(0))
     pipe = subprocess.PIPE
     with subprocess.Popen(argv, stdout=pipe, stderr=pipe, bufsize=0) as process:
         try:
@@ -80,6 +81,7 @@ def _relay_sanitized_output(process: Popen[bytes], machine: str) -> bytes:
     decoders = {
         pipe: codecs.getincrementaldecoder("utf-8")("replace") for pipe in (process.stdout, process.stderr) if pipe
     }
+    greeting_filter = greetings.GreetingFilter()
     last_error = b""
     while decoders:
         readable = select.select(list(decoders), [], [], 0.2)[0]
@@ -87,7 +89,8 @@ def _relay_sanitized_output(process: Popen[bytes], machine: str) -> bytes:
             break  # the shared connection of an old ssh keeps stderr open
         for pipe in readable:
             chunk = os.read(pipe.fileno(), _CHUNK)
-            text = name_machine(decoders[pipe].decode(chunk, not chunk), machine)
+            output = greeting_filter.feed(chunk) if pipe is process.stdout else chunk
+            text = name_machine(decoders[pipe].decode(output, not chunk), machine)
             if not chunk:
                 del decoders[pipe]
             elif pipe is process.stdout:

@@ -1,7 +1,6 @@
 """Runs git on another machine over our ssh connection, and says why that cannot work.
 
-The shell that ssh starts there may print a greeting, which git would take for its protocol. So each command first
-prints a line of our own, and everything up to that line is dropped.
+The shell that ssh starts there may print a greeting, which git would take for its protocol, so it is dropped.
 """
 
 from __future__ import annotations
@@ -14,6 +13,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.wire.machines import ssh
+from sot_tui.wire.machines.greetings import MARK_LINE, PRINT_MARK, SKIP_GREETING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -27,10 +27,6 @@ _OLDEST_VERSION = (2, 29)
 """The first git that can create a repository in either hash format."""
 _PROBE_SECS = 30.0
 _MAX_QUOTED_CHARS = 60
-_START = "sot-tui-output-begins"
-_PRINT_START = f"echo; echo {_START}"
-"""A greeting may lack its last line break. This means the same in sh, fish and tcsh."""
-_SKIP_GREETING = f'while IFS= read -r line && [ "$line" != {_START} ]; do :; done; exec cat -u'
 _HAS_LFS_FILTER = "has-lfs-filter"
 _PROBE = f"git --version || exit; if git config filter.lfs.smudge >/dev/null; then echo {_HAS_LFS_FILTER}; fi"
 
@@ -50,7 +46,7 @@ class RemoteGit(NamedTuple):
 def require_git(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> RemoteGit:
     """Raise RefusedError with the cause unless projects can be sent to the machine's git."""
     name = machine.name
-    command = f"{_PRINT_START}; exec sh -c {ssh.quote_for_login_shell(_PROBE)}"
+    command = f"{PRINT_MARK}; exec sh -c {ssh.quote_for_login_shell(_PROBE)}"
     try:
         probe = runner.run_program(ssh.build_ssh_command(home, environ, machine, command), _PROBE_SECS)
     except OSError as error:
@@ -65,7 +61,7 @@ def require_git(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
     if probe.code:
         problem = f"{name} cannot be reached" if probe.code == ssh.SSH_FAILED else f"git does not run on {name}"
         raise RefusedError(f"{problem}: {ssh.build_ssh_exit_error(machine, probe.code, probe.stderr).message}")
-    greeting, _, output = probe.stdout.decode("utf-8", "replace").partition(f"\n{_START}\n")
+    greeting, _, output = probe.stdout.decode("utf-8", "replace").partition(MARK_LINE.decode())
     _require_version(name, output)
     return RemoteGit(_quote_first_line(greeting), has_lfs_filter=_HAS_LFS_FILTER in output.split())
 
@@ -90,6 +86,6 @@ def build_transfer_environment(home: CommHome, environ: Mapping[str, str], machi
     """Return the variables with which git reaches the machine as `HOST`, and no other host over ssh."""
     *argv, _ = ssh.build_ssh_command(home, environ, machine, "")
     # Git appends the host and the command to run there. A partial clone would also ask its own remote this way.
-    connect = f'{shlex.join(argv)} "{_PRINT_START}; exec $2"'
-    script = f'run() {{ [ "$1" = {HOST} ] && {connect} | {{ {_SKIP_GREETING}; }}; }}; run'
+    connect = f'{shlex.join(argv)} "{PRINT_MARK}; exec $2"'
+    script = f'run() {{ [ "$1" = {HOST} ] && {connect} | {{ {SKIP_GREETING}; }}; }}; run'
     return {"GIT_SSH_COMMAND": script, "GIT_SSH_VARIANT": "simple", "GIT_NO_LAZY_FETCH": "1"}
