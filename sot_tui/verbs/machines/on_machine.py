@@ -93,9 +93,9 @@ def _relay_sanitized_output(process: Popen[bytes], machine: str) -> bytes:
             text = name_machine(decoders[pipe].decode(output, not chunk), machine)
             if not chunk:
                 del decoders[pipe]
-            elif pipe is process.stdout:
+            if pipe is process.stdout:
                 write_stdout(text)
-            else:
+            elif chunk:
                 last_error = chunk
                 os.write(2, sanitize_for_stderr(text).encode())
     return last_error
