@@ -96,6 +96,7 @@ def test_lfs_project_is_refused_by_a_release_that_would_look_for_its_files(with_
 def make_partial_clone(server, other_machines, object_filter):
     """Make the project a partial clone whose remote is reached over ssh, like the server."""
     forge = other_machines.add("forge", listed=False)
+    forge.set_login(PATH=os.environ["PATH"])  # the git that has made the project can read it
     server.sh("save src/rates 1; save src/rates 2")
     server.sh("git config uploadpack.allowFilter true; git config uploadpack.allowAnySHA1InWant true")
     shutil.move(server.project, forge.home / "shop")
