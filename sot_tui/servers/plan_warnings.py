@@ -7,20 +7,23 @@ from contextlib import suppress
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.plurals import pluralize
-from sot_tui.fleet.planned.values import BASE_LACKS, DIVERGED, SECRETS, SERVER_LACKS, PlanWarning
+from sot_tui.fleet.planned.guards import ProjectGuards, compare_projects
+from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers import proposing, secrets, sending
+from sot_tui.servers import guards, proposing, secrets, sending
 from sot_tui.servers.surveying import fingerprint_list
 from sot_tui.servers.values import SurveyQuestion
 from sot_tui.work import git
 from sot_tui.work.branches import start_point
+from sot_tui.work.working_copy import question
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.servers.connection import Server
+    from sot_tui.servers.links import Link
     from sot_tui.servers.secrets import CopiedFiles
     from sot_tui.servers.sending import ProjectBranch
     from sot_tui.servers.values import Secrets, Survey
@@ -30,30 +33,49 @@ def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, surv
     """Yield what the project's copy would lack even after the branch is sent."""
     name = server.name
     if divergence := sending.find_divergence(name, branch, survey):
-        yield PlanWarning(DIVERGED, divergence.message, branch=branch.name)
+        yield warnings.warn_of_divergence(divergence.message, branch.name)
+    usual = guards.read_own_guards(branch.project)
+    in_copy = survey.guards if survey.home is not None else ProjectGuards()  # a dry run creates no copy
+    yield from compare_projects(usual, in_copy.foresee_night(usual) if in_copy else None, name)
     lacking = secrets.find_lacking_secrets(server.home, files, survey)
     if any(lacking):
-        yield PlanWarning(SECRETS, _describe_lacking_secrets(name, lacking, survey))
+        yield _warn_of_secrets(name, lacking, survey)
     if not lacking.has_phone:
         yield from _warn_of_phone(server, survey)
     if files.others:
-        problem = f"{name} lacks copied files that are too large or too many: {join_names_with_limit(files.others, 3)}"
-        yield PlanWarning(SERVER_LACKS, problem, "Have the set-up make them, or copy them there yourself")
+        yield warnings.warn_of_unsendable_files(name, join_names_with_limit(files.others, 3))
+    asked = question.read_question(branch.project, only_if_due=True)
+    if asked.proposed.copy != asked.current.copy:
+        yield warnings.warn_of_uncopied_files(name, asked.proposed.copy)
     yield from _warn_of_what_git_leaves_out(name, branch)
     start = start_point.choose_start_point(branch.project, branch.name, may_fetch=False)
     if start.commit != branch.commit:
-        problem = f"Your {branch.name} is behind {start.name}, and {name} gets yours"
-        yield PlanWarning(BASE_LACKS, problem, "Pull first if the tasks need those commits")
+        yield warnings.warn_of_branch_behind(name, branch.name, start.name)
 
 
-def _describe_lacking_secrets(machine: str, lacking: Secrets, survey: Survey) -> str:
+def list_weaker_guards(server: Server, link: Link) -> list[str]:
+    """Say what guards the copy less than the project now, for a landing. Raises SotError or OSError."""
+    files = secrets.list_copied_files(link.project)
+    survey = server.survey(SurveyQuestion(link.copy, files=files.sendable))
+    in_copy = survey.guards
+    if in_copy and survey.offer and survey.offer.check is not None:  # the setting may have changed since
+        in_copy = in_copy._replace(settings=tuple({**dict(in_copy.settings), "check": survey.offer.check}.items()))
+    weaker = compare_projects(guards.read_own_guards(link.project), in_copy, server.name)
+    problems = [warning.problem for warning in weaker]
+    lacking = secrets.find_lacking_secrets(server.home, files, survey)._replace(has_phone=False)
+    if lacking.files:
+        problems.append(guard_warnings.describe_lacking_files(server.name, _name_secrets(lacking, survey)))
+    return problems
+
+
+def _name_secrets(lacking: Secrets, survey: Survey) -> str:
     names = tuple(f"your latest {name}" if name in survey.files else name for name in lacking.files)
-    effects = []
-    if names:
-        effects.append("checks may fail")
-    if lacking.has_phone:
-        effects.append("this night will not reach your phone")
-    return f"{machine} lacks {lacking._replace(files=names).describe()}, so {' and '.join(effects)}"
+    return lacking._replace(files=names).describe()
+
+
+def _warn_of_secrets(machine: str, lacking: Secrets, survey: Survey) -> PlanWarning:
+    names = _name_secrets(lacking, survey)
+    return warnings.warn_of_secrets(machine, names, has_files=bool(lacking.files), has_phone=lacking.has_phone)
 
 
 def _warn_of_what_git_leaves_out(machine: str, branch: ProjectBranch) -> Iterator[PlanWarning]:
@@ -63,20 +85,16 @@ def _warn_of_what_git_leaves_out(machine: str, branch: ProjectBranch) -> Iterato
     )
     if submodules:
         names = join_names_with_limit([line.rpartition(".path ")[2] for line in submodules.splitlines()], 3)
-        remedy = "Have the set-up fetch them, if the tasks need them"
-        yield PlanWarning(SERVER_LACKS, f"Submodules are not sent, so {machine} lacks {names}", remedy)
+        yield warnings.warn_of_submodules(machine, names)
     if git.run(project, "grep", "-q", "-F", "filter=lfs", branch.commit, "--", ":(glob)**/.gitattributes").ok:
-        problem = f"Files in Git LFS are not sent, so {machine} has only their pointers"
-        yield PlanWarning(SERVER_LACKS, problem, "Plan here the tasks that read or change them")
+        yield warnings.warn_of_lfs(machine)
     if git.read_output_or_empty(project, "config", "--type=bool", "commit.gpgsign") == "true":
-        problem = f"Your signing key is not sent, so the commits from {machine} will not have your signature"
-        yield PlanWarning(SERVER_LACKS, problem, "If they need it, land them on a new branch and sign that")
+        yield warnings.warn_of_signing(machine)
 
 
 def _warn_of_phone(server: Server, survey: Survey) -> Iterator[PlanWarning]:
     if push_settings.read_push_target(server.home, os.environ) and not survey.has_phone:
-        problem = f"{server.name} lacks your phone's address, so this night will not reach your phone"
-        yield PlanWarning(SERVER_LACKS, problem, "Give it the same address: select one of its agents and press P")
+        yield warnings.warn_of_phone(server.name)
 
 
 def warn_of_clone(server: Server, own_folder: str, clone: str, base: str, list_path: str) -> list[PlanWarning]:
@@ -95,12 +113,10 @@ def warn_of_clone(server: Server, own_folder: str, clone: str, base: str, list_p
     known = ("rev-list", "--no-walk", "--ignore-missing", *survey.commits, "--")
     if not (survey.commits and git.read_output(branch.project, *known)):
         return []
-    remedy = f"To send your project with the list, choose {server.name} in a plan of your own folder"
-    warnings = []
+    lacks = []
     if count := proposing.count_unsent_commits(branch, survey):
-        problem = f"{base} on {server.name} lacks {pluralize(count, 'commit')} of your {branch.name}"
-        warnings.append(PlanWarning(SERVER_LACKS, problem, remedy))
+        lacks.append(warnings.warn_of_clones_commits(server.name, base, count, branch.name))
     own_list = fingerprint_list(f"{branch.project}/{list_path}")
     if own_list and survey.list_fingerprint not in {None, own_list}:
-        warnings.append(PlanWarning(SERVER_LACKS, f"{list_path} on {server.name} differs from yours", remedy))
-    return [*warnings, *_warn_of_phone(server, survey)]
+        lacks.append(warnings.warn_of_clones_list(server.name, list_path))
+    return [*lacks, *_warn_of_phone(server, survey)]

@@ -38,10 +38,21 @@ def list_settings(project: str) -> tuple[tuple[str, str], ...]:
 def apply_settings(folder: str, copy: ProjectCopy, sent: dict[str, str]) -> None:
     """Take over home's git settings, except those that the user has changed here. This approves no command."""
     for key, value in sent.items():
-        present = git.run(folder, "config", "--local", "--get", "--", key)
-        current = os.fsdecode(present.out).removesuffix("\n") if present.ok else None
-        was_edited_here = current not in (None, copy.settings.get(key))
-        if current != value and not was_edited_here:
+        current = _read_setting(folder, key)
+        if current != value and not _is_edit(current, copy, key):
             git.read_output(folder, "config", "--local", "--replace-all", "--", key, value)
     if sent != copy.settings:
         copies.write_copy(f"{folder}/.git", copy._replace(settings=sent))
+
+
+def was_edited_in_copy(folder: str, copy: ProjectCopy, key: str) -> bool:
+    return _is_edit(_read_setting(folder, key), copy, key)
+
+
+def _read_setting(folder: str, key: str) -> str | None:
+    present = git.run(folder, "config", "--local", "--get", "--", key)
+    return os.fsdecode(present.out).removesuffix("\n") if present.ok else None
+
+
+def _is_edit(current: str | None, copy: ProjectCopy, key: str) -> bool:
+    return current not in (None, copy.settings.get(key))

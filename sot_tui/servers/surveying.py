@@ -16,6 +16,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.fleet.planned.values import MAX_TASKS
 from sot_tui.notify import settings as push_settings
+from sot_tui.servers import guards
 from sot_tui.servers.values import ServerTask, Survey
 from sot_tui.work import copies, git
 from sot_tui.work.branches import start_point
@@ -87,6 +88,7 @@ def survey_folder(
         sent_files=tuple(
             (name, digest) for name, digest in copy.files.items() if digest_file(f"{folder}/{name}") == digest
         ),
+        guards=guards.read_guards_of_copy(folder, copy),
         home=copy.home,
         project=copy.project,
         own_commit_count=count_own_commits(folder, question.branch, copy.sent.get(question.branch)),

@@ -6,6 +6,7 @@ from sot_tui.base.git.offers import Offer  # noqa: TC001  (decoding uses it)
 from sot_tui.base.git.task_records import Outcome  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
+from sot_tui.fleet.planned.guards import ProjectGuards  # noqa: TC001  (decoding uses it)
 
 INCOMING_REFS = "refs/sot-tui/incoming"
 """A commit travels under `INCOMING_REFS/COMMIT`, in either direction, so that no transfer moves a branch."""
@@ -69,6 +70,8 @@ class Survey(NamedTuple):
     tasks: tuple[ServerTask, ...] = ()
     open_targets: tuple[str, ...] = ()
     """The sent branches for which there is unmerged work."""
+    guards: ProjectGuards | None = None
+    """None if it is no copy, and from a release up to 0.7."""
 
     @property
     def tip(self) -> str | None:

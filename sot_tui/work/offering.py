@@ -34,7 +34,8 @@ def offer_chain(context: MergeContext, chain: Sequence[BuiltTask], old: str, hom
     moving.record_merges(context, chain, old)
     git.read_output(repository, "update-ref", f"{OFFERED_REFS}/{new}", new)
     tasks = tuple(map(_describe_task, chain))
-    _replace_offer(repository, Offer(repository, home, plan.target, old, new, context.home.clock.now(), tasks))
+    check = plan.settings.check if all(task.options.check for task in chain) else ""
+    _replace_offer(repository, Offer(repository, home, plan.target, old, new, context.home.clock.now(), tasks, check))
     return MergeResult(
         ok=True, message=f"Ready for {home} to fetch into its {plan.target}", commit=new, is_offered=True
     )

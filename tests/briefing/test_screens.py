@@ -11,6 +11,7 @@ from sot_tui.base.git.check import TurnEnd
 from sot_tui.engine.client import MergePreviews, PlanTasks, PreviewMerges
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.values import State
+from sot_tui.screens.planned.corrections import list_modes
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.screens.window_state import DashboardState
 from tests.briefing.test_reports import QUESTION, finish_with
@@ -70,7 +71,7 @@ async def test_plan_offers_the_check_only_if_the_engine_can_allow_it(can_allow):
     async with open_scene(make_scene()) as opened:
         await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, REQUEST, plan, may_be_one=False))
         await press(opened)
-        assert (EDITS_AND_CHECK in dialog._list_modes()) is can_allow
+        assert (EDITS_AND_CHECK in list_modes(dialog.request, dialog.plan)) is can_allow
 
 
 @pytest.mark.parametrize("keys", [("M",), ("plus", "down", "plus", "M")])

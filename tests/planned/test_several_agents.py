@@ -17,7 +17,9 @@ from sot_tui.fleet.lifecycle.holds import ListHolds
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
-from sot_tui.fleet.planned.values import MACHINE, MODE, PlanWarning
+from sot_tui.fleet.planned.warnings.agents import MODE
+from sot_tui.fleet.planned.warnings.machine import MACHINE
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from tests.planned.stand_ins import NOW, at_limit, engine, make_fleet, make_task
 from tests.planned.test_planning import plan, shop
@@ -122,7 +124,10 @@ async def test_plan_promises_free_messages_only_for_agents_that_get_them(plan_li
 async def test_small_window_shows_the_tasks_first_and_keys_choose_sandbox_and_agents():
     titles = [f"Task number {number}" for number in range(1, 21)]
     reading = ListReport(TaskList(run="side-by-side"), tuple(ListLine(*line) for line in enumerate(titles, 1)))
-    warnings = (PlanWarning(MACHINE, "After a reboot", "Wait"), PlanWarning(MODE, "It asks", agent="claude"))
+    warnings = (
+        PlanWarning(MACHINE.topic, "After a reboot", "Wait"),
+        PlanWarning(MODE.topic, "It asks", agent="claude"),
+    )
     shown = replace(PLAN, tasks=tuple(map(make_task, titles)), reading=reading, warnings=warnings)
     shown = replace(shown, agents=(TaskAgent("claude"),), installed_agents=("claude", "codex"))
     scene = make_scene()

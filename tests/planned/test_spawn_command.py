@@ -14,7 +14,9 @@ from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
-from sot_tui.fleet.planned.values import NESTING, TRUST, PlanWarning
+from sot_tui.fleet.planned.warnings.agents import TRUST
+from sot_tui.fleet.planned.warnings.lists import NESTING
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.setup import services
 from sot_tui.verbs import despawn, spawn
 from sot_tui.verbs.shared import engine_start
@@ -37,7 +39,7 @@ class Engine:
         self.endpoint = "socket"
         self.writes = []
         self.answers = []
-        self.plan = {"tasks": TASKS, "warnings": (PlanWarning(TRUST, "It asks\x1b\nforged"),), "reading": READING}
+        self.plan = {"tasks": TASKS, "warnings": (PlanWarning(TRUST.topic, "It asks\x1b\nforged"),), "reading": READING}
 
     def run_command(self, name, **fields):
         self.writes += [(name, fields)] * (not fields.get("preview"))
@@ -103,7 +105,7 @@ def test_spawn_plans_nothing_if_the_user_declines_the_list(daemon):
         (["--tasks", os.devnull, "--run", "backwards"], {"task": ""}, {}, "--run takes"),
         (["--show", "3"], {}, {}, "no task of the plan"),
         ([], {}, {"tasks": ()}, "Fine"),
-        ([], {}, {"warnings": (PlanWarning(NESTING, "It may be a detail"),)}, "--nested"),
+        ([], {}, {"warnings": (PlanWarning(NESTING.topic, "It may be a detail"),)}, "--nested"),
     ],
 )
 def test_spawn_plans_nothing_for_an_unclear_request(daemon, words, fields, plan, error):

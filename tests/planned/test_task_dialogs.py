@@ -30,10 +30,11 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.planned.conditions import AFTER, StartCondition
 from sot_tui.fleet.planned.task_list import ListedTask, ListLine, ListReport, TaskList
-from sot_tui.fleet.planned.values import ISSUE, TRUST, PlanWarning
+from sot_tui.fleet.planned.warnings.agents import ISSUE, TRUST
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
 from sot_tui.screens.checks.dialog import CheckDialog
-from sot_tui.screens.planned import from_form, plan_dialog, task_actions, trust
+from sot_tui.screens.planned import from_form, settling, task_actions, trust
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 from sot_tui.screens.planned.plan_dialog import PlanDialog, Unplanned
 from sot_tui.screens.reviews.review_request import request_or_cancel_review
@@ -51,7 +52,7 @@ FIRST = make_task("a", base="main")
 SECOND = make_task("b", when=StartCondition(AFTER, NOW, "shop/a", FIRST.folder), base="main")
 REQUEST = PlanTasks("/src/shop", (ListedTask("Round tax"),))
 PLAN = TaskPlan(True, "Nothing is merged.", (FIRST,), time_limit=0)
-UNTRUSTED = replace(PLAN, warnings=(PlanWarning(TRUST, "It will ask"),))
+UNTRUSTED = replace(PLAN, warnings=(PlanWarning(TRUST.topic, "It will ask"),))
 
 
 def make_scene(activity="! Done"):
@@ -168,8 +169,8 @@ async def test_plan_is_stored_as_it_was_shown_and_only_after_the_agents_question
     scene = make_scene()
     lines = (ListLine(1, "Round\x1b"), ListLine(2, "Add", "already planned as \x1b"))
     reading = ListReport(TaskList("- Round tax", "TODO.md"), lines, "Left out\x1b")
-    plan = replace(UNTRUSTED, message="Hm\x1b", reading=reading, warnings=(PlanWarning(TRUST, "It asks\x1b"),))
-    monkeypatch.setattr(plan_dialog, "ask_for_trust", lambda *_: asyncio.sleep(0, ""))
+    plan = replace(UNTRUSTED, message="Hm\x1b", reading=reading, warnings=(PlanWarning(TRUST.topic, "It asks\x1b"),))
+    monkeypatch.setattr(settling, "ask_for_trust", lambda *_: asyncio.sleep(0, ""))
     async with open_scene(scene, (60, 20)) as opened:
         state = opened.app.machine_state
         request = replace(REQUEST, source=TaskList(path="TODO.md"))
@@ -275,7 +276,7 @@ async def test_issue_is_added_to_the_plan_only_after_it_was_shown():
     scene = make_scene()
     quotation = "#12\n> Tax is wrong\n"
     scene.answers[CompleteWord] = Completions((Completion(quotation),))
-    plan = replace(PLAN, warnings=(PlanWarning(ISSUE, "A task names #12", issue=12),))
+    plan = replace(PLAN, warnings=(PlanWarning(ISSUE.topic, "A task names #12", issue=12),))
     async with open_scene(scene, (80, 24)) as opened:
         await opened.app.push_screen(PlanDialog(opened.app.machine_state, REQUEST, plan, may_be_one=False))
         await press("s", "> Tax is wrong")

@@ -7,7 +7,8 @@ import pytest
 
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.client import CountTrials, PlanTasks, RunCheck, TrialCount
-from sot_tui.fleet.planned.values import TRIAL, PlanWarning
+from sot_tui.fleet.planned.warnings.trials import TRIAL
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens.checks.dialog import CheckDialog
 from sot_tui.screens.planned import trials
 from sot_tui.screens.planned.plan_dialog import PlanDialog
@@ -19,7 +20,7 @@ from tests.support.screens.scenes import open_scene, press
 __all__ = ["patient_pilot"]
 pytestmark = pytest.mark.shorten(trials, POLL_SECS=0.05)
 
-OFFER = PlanWarning(TRIAL, "It has not been tried", agent="claude")
+OFFER = PlanWarning(TRIAL.topic, "It has not been tried", agent="claude")
 UNTRIED = replace(PLAN, base="main", warnings=(OFFER,))
 
 

@@ -62,6 +62,11 @@ class ClaudeAdapter(AgentAdapter):
 
         return permissions.describe_claude_stops(environ, project, arguments)
 
+    def is_guarded(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> bool | None:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.is_claude_guarded(environ, project, arguments)
+
     def forbids_command(
         self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
     ) -> bool:

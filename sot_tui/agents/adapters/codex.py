@@ -102,6 +102,11 @@ class CodexAdapter(AgentAdapter):
 
         return permissions.describe_codex_stops(environ, project, arguments)
 
+    def is_guarded(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> bool | None:
+        from sot_tui.agents.adapters import permissions
+
+        return permissions.is_codex_guarded(environ, project, arguments)
+
     def forbids_command(
         self,
         environ: Mapping[str, str],  # noqa: ARG002

@@ -27,3 +27,6 @@ class GeminiAdapter(AgentAdapter):
         from sot_tui.agents.adapters import permissions
 
         return permissions.describe_gemini_stops(arguments)
+
+    def is_guarded(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> bool | None:
+        return bool(self.describe_stops(environ, project, arguments))

@@ -114,6 +114,10 @@ class AgentAdapter:
         """Say when its permission mode waits for the user, as in "asks before…". Empty for never; None if unknown."""
         return None
 
+    def is_guarded(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> bool | None:
+        """Return whether it would start in a sandbox, or in a mode that asks or judges. None if that is unknown."""
+        return None
+
     def forbids_command(
         self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
     ) -> bool:

@@ -27,6 +27,8 @@ _CLAUDE_STOPS = {
     "plan": "waits for you to approve its plan",
     **dict.fromkeys(("auto", "dontAsk"), ""),
 }
+_CLAUDE_UNCHECKED = "bypassPermissions"
+_CODEX_UNCHECKED = "--yolo --dangerously-bypass-approvals-and-sandbox"
 _CLAUDE_LOGIN_VARIABLE = re.compile(r"ANTHROPIC_(API_KEY|AUTH_TOKEN|PROFILE)|CLAUDE_CODE_(OAUTH_TOKEN|USE_\w+)")
 
 
@@ -200,12 +202,22 @@ def describe_gemini_stops(argv: Sequence[str]) -> str:
     return "asks before commands that you have not allowed"
 
 
+def _find_claude_mode(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> str:
+    table = claude.TABLE
+    if arguments.has_option_or_subcommand(table, argv, table.options.unchecked):
+        return _CLAUDE_UNCHECKED
+    mode = _find_option(table, argv, "--permission-mode")
+    return mode or str(_find_setting(table, environ, folder, "permissions", "defaultMode"))
+
+
+def is_claude_guarded(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> bool:
+    return _find_claude_mode(environ, folder, argv) != _CLAUDE_UNCHECKED
+
+
 def describe_claude_stops(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> str | None:
     table = claude.TABLE
-    mode = _find_option(table, argv, "--permission-mode")
-    if not mode:
-        mode = str(_find_setting(table, environ, folder, "permissions", "defaultMode"))
-    if mode == "bypassPermissions" or arguments.has_option_or_subcommand(table, argv, table.options.unchecked):
+    mode = _find_claude_mode(environ, folder, argv)
+    if mode == _CLAUDE_UNCHECKED:
         is_accepted = _find_setting(table, environ, folder, "skipDangerousModePermissionPrompt")
         return "" if is_accepted else "asks you once to accept that it bypasses permissions"
     if mode in {"", "auto"} and _find_setting(table, environ, folder, "permissions", "disableAutoMode"):
@@ -213,12 +225,24 @@ def describe_claude_stops(environ: Mapping[str, str], folder: str, argv: Sequenc
     return _CLAUDE_STOPS.get(mode)
 
 
-def describe_codex_stops(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> str:
+def _find_codex_approval_policy(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> str:
+    policy = _find_option(codex.TABLE, argv, "-a --ask-for-approval -c=approval_policy --config=approval_policy")
+    return policy or str(_find_setting(codex.TABLE, environ, folder, "approval_policy"))
+
+
+def is_codex_guarded(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> bool:
+    from sot_tui.agents.sessions.codex_settings import ThreadMode  # noqa: PLC0415  (few hooks need it)
+
     table = codex.TABLE
-    policy = _find_option(table, argv, "-a --ask-for-approval -c=approval_policy --config=approval_policy")
-    never_asks = arguments.has_option_or_subcommand(
-        table, argv, "--approve-for-me --yolo --dangerously-bypass-approvals-and-sandbox"
-    )
-    if never_asks or (policy or _find_setting(table, environ, folder, "approval_policy")) == "never":
+    if arguments.has_option_or_subcommand(table, argv, _CODEX_UNCHECKED):
+        return False
+    sandbox = _find_option(table, argv, "-s --sandbox -c=sandbox_mode --config=sandbox_mode")
+    sandbox = sandbox or str(_find_setting(table, environ, folder, "sandbox_mode")) or "workspace-write"
+    return ThreadMode(sandbox, _find_codex_approval_policy(environ, folder, argv), is_planning=False).is_guarded
+
+
+def describe_codex_stops(environ: Mapping[str, str], folder: str, argv: Sequence[str]) -> str:
+    never_asks = arguments.has_option_or_subcommand(codex.TABLE, argv, f"--approve-for-me {_CODEX_UNCHECKED}")
+    if never_asks or _find_codex_approval_policy(environ, folder, argv) == "never":
         return ""
     return "asks before it leaves its sandbox, as for the network or a commit"

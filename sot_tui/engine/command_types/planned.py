@@ -11,8 +11,10 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
+from sot_tui.fleet.planned.guards import UsualWay  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.task_list import ListedTask, ListReport, TaskList  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (as above)
+from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (as above)
+from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (as above)
 
 
 @json_keys(succeeded="good", message="sentence")
@@ -106,6 +108,8 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """For a copy: the text with which home has attached files to a task, by its line or else its position."""
     proposal: str = ""
     """The id of the agent's proposal whose text `source` has."""
+    usual_way: UsualWay | None = None
+    """For a copy: how the agents would run at home."""
 
 
 @frozen

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.fleet.planned.values import PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (decoding uses it)
 from sot_tui.servers.values import (  # noqa: TC001  (as above)
     Arrival,
     BranchUpdate,

@@ -12,12 +12,13 @@ from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError
 from sot_tui.caller import start_defaults
+from sot_tui.engine.planned import usual_way
 from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_accounts
-from sot_tui.fleet.planned import values as topics
+from sot_tui.fleet.planned import guards
 from sot_tui.fleet.planned.agents import TaskAgent, name_agent
 from sot_tui.fleet.planned.task_file import StoredTask
-from sot_tui.fleet.planned.values import PlanWarning
+from sot_tui.fleet.planned.warnings import agents as warnings
 from sot_tui.work.checks.inputs import read_approved_check
 
 if TYPE_CHECKING:
@@ -27,7 +28,9 @@ if TYPE_CHECKING:
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import PlanTasks
+    from sot_tui.fleet.planned.guards import UsualWay
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.work.shell.agent_call import AgentCall
 
 _TRIAL_KEPT_SECS = 60
@@ -54,7 +57,9 @@ def find_login_folder(agent: str, environ: Mapping[str, str]) -> str:
 class AgentChoice:
     """`calls` says what the name of each requested agent means in the user's shell. Raises SotError."""
 
-    def __init__(self, home: CommHome, request: PlanTasks, calls: Mapping[str, AgentCall], project: str) -> None:
+    def __init__(
+        self, home: CommHome, request: PlanTasks, calls: Mapping[str, AgentCall], project: str, usual: UsualWay
+    ) -> None:
         self._home = home
         self._request = request
         self._calls = calls
@@ -73,7 +78,7 @@ class AgentChoice:
         # Claude Code's sandbox would deny a check such as `CI=1 make test` for its syntax.
         self.allows_check = self.mode in {EDITS_AND_CHECK, SANDBOX}
         self.passed_trials = self._defaults.passed_trials
-        self.agents = {key: self._build_agent(key) for key in calls}
+        self.agents = {key: self._compare(self._build_agent(key), usual) for key in calls}
 
     def assign(self, tasks: Sequence[PlannedTask], lines: Sequence[int]) -> list[StoredTask]:
         """Two agents that share a list take turns, unless the user has chosen one for a task's line."""
@@ -119,20 +124,24 @@ class AgentChoice:
             raise RefusedError(refusal)
         limit = abilities.explain_limit(table)
         if limit and abilities.takes_task(table):
-            self.warnings.append(PlanWarning(topics.MODE, f"{table.name} {limit}", "Add that to its file"))
+            self.warnings.append(warnings.warn_of_incomplete_definition(table.name, limit))
 
     def _choose_mode(self) -> str:
         request = self._request
         has_sandbox = any(get_adapter(key).load_sandbox() for key in self._calls)
         if request.mode == SANDBOX and not has_sandbox:
             raise RefusedError(f"{name_agent(request.agent)} has no sandbox that sot-tui can use")
-        if request.mode or not (has_sandbox and self._defaults.sandbox):
-            return request.mode
-        # A mode among arguments that were typed for this plan is a newer choice than the last plan's.
-        typed = request.arguments or ()
-        table = self._known.tables[request.agent]
-        is_new = typed != self._defaults.arguments.get(request.agent, ())
-        return "" if is_new and arguments.has_option_or_subcommand(table, typed, table.options.modes) else SANDBOX
+        if has_sandbox and usual_way.wants_sandbox(request, self._defaults, self._known.tables[request.agent]):
+            return SANDBOX
+        return request.mode
+
+    def _compare(self, agent: TaskAgent, usual: UsualWay) -> TaskAgent:
+        """Warn of what guards the agent less than usual, and have its tasks remember that for their landing."""
+        call = self._calls[agent.key]._replace(environ=self.environments[agent.key])
+        is_guarded = usual_way.is_guarded(self._known.tables[agent.key], call, agent.arguments, self._project)
+        weaker = list(guards.compare_agent(usual, agent, is_guarded=is_guarded))
+        self.warnings += (guard.warning for guard in weaker)
+        return agent._replace(weaker_guards=tuple(guard.reminder for guard in weaker))
 
     def _build_agent(self, key: str) -> TaskAgent:
         request = self._request
@@ -147,12 +156,9 @@ class AgentChoice:
         sandbox = get_adapter(key).load_sandbox()
         if self.mode == SANDBOX and sandbox:
             return agent._replace(arguments=self._confine(table, sandbox, argv), mode=SANDBOX)
-        if self.mode == SANDBOX:
-            problem = f"{name_agent(key)} has no sandbox that sot-tui can use, so its tasks run without one"
-            self.warnings.append(PlanWarning(topics.MODE, problem, "To confine them, give them to another agent"))
-        elif is_own and self.mode == EDITS_AND_CHECK:
+        if is_own and self.mode == EDITS_AND_CHECK:
             return agent._replace(arguments=self._allow_edits(table, argv), mode=self.mode)
-        elif is_own and self.mode != USUAL:
+        if is_own and self.mode not in {USUAL, SANDBOX}:
             return agent._replace(arguments=permission_modes.apply_start_mode(table, argv, self.mode), mode=self.mode)
         return agent
 
@@ -176,8 +182,7 @@ class AgentChoice:
             period = int(self._home.clock.now() // _TRIAL_KEPT_SECS)
             _try_sandbox(table.key, program, tuple(environ.items()), self._project, period)
         except RefusedError as error:
-            problem = f"{table.name}'s sandbox does not work here: {error.message.rstrip('.')}"
-            self.warnings.append(PlanWarning(topics.SANDBOX, problem, "Fix that, or choose another mode"))
+            self.warnings.append(warnings.warn_of_broken_sandbox(table.name, error.message))
         return argv
 
 

@@ -40,25 +40,22 @@ from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
-from sot_tui.fleet.planned.values import (
-    DOUBTS,
-    MACHINE,
-    SANDBOX,
-    TITLE_CHARS,
-    PlannedTask,
-    PlanWarning,
-    check_limits,
-    parse_tries,
-)
+from sot_tui.fleet.planned.values import TITLE_CHARS, PlannedTask, check_limits, parse_tries
+from sot_tui.fleet.planned.warnings import machine as machine_warnings
+from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
+from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Container, Sequence
+    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.planned.agent_choice import AgentChoice
     from sot_tui.engine.planned.planning import DraftPlan
+    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+    from sot_tui.fleet.planned.guards import UsualWay
     from sot_tui.fleet.planned.proposals import Proposal
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 @asynccontextmanager
@@ -84,10 +81,8 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         return await _plan_on_server(context, command)
     core = context.core
     trials = context.get(agents.AgentTrials)
-    read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
-    shells = {
-        key: await read_shell(key, preview=command.preview) for key in agent_choice.list_requested_agents(command)
-    }
+    shells = await _read_shells(context, command, agent_choice.list_requested_agents(command))
+    calls = {key: shell.call for key, shell in shells.items()}
     shell = shells[command.agent]
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
     if command.source is not None:
@@ -107,13 +102,14 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
         check_limits([task.text for task in (*core.fleet.planned_tasks.values(), *draft.tasks)])
         project = draft.tasks[0].project
-        calls = {key: shell.call for key, shell in shells.items()}
-        choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project))
+        usual = command.usual_way or await _read_usual_way(context, command, project, shells, proposal)
+        choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project, usual))
         stored = choice.assign(draft.tasks, draft.lines)
         warnings = await context.in_thread(partial(_list_warnings, core, draft, choice, stored))
-        warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
+        warnings += tuple(map(machine_warnings.warn_of_shell, shell.notes))
         if not command.preview:
-            _refuse_for(warnings, {*DOUBTS, SANDBOX})
+            _refuse_for(warnings, is_doubt)
+            _refuse_for(warnings, BROKEN_SANDBOX.covers)
         report = await base.examine_base(context, command, draft.tasks[0])
         if not command.preview:
             await context.in_thread(choice.remember_mode)
@@ -122,7 +118,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
                 await store.save(*kept, plan=command.id)
             await _record_plan(core, draft.tasks, proposal)
         elif command.try_agent in choice.agents:
-            _refuse_for(warnings, {SANDBOX})
+            _refuse_for(warnings, BROKEN_SANDBOX.covers)
             if trial := await context.in_thread(trials.draft_task, command, choice):
                 with planned_environment.keep_environment(core.environ, shell.variables, [trial]) as kept:
                     await store.save(*kept)
@@ -152,6 +148,35 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     )
 
 
+async def _read_shells(context: CommandContext, command: PlanTasks, agents: Sequence[str]) -> dict[str, AgentShell]:
+    read = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
+    return {key: await read(key, preview=command.preview) for key in agents}
+
+
+async def _read_usual_way(
+    context: CommandContext,
+    command: PlanTasks,
+    project: str,
+    shells: Mapping[str, AgentShell],
+    proposal: Proposal | None,
+) -> UsualWay:
+    """An agent that the user has named is compared with itself. One that an agent has chosen is no choice of theirs."""
+    from sot_tui.engine.planned import usual_way  # noqa: PLC0415  (as above)
+
+    usual_agents = {key: key for key in shells}
+    if proposal and proposal.agent == command.agent:
+        usual = await context.in_thread(usual_way.find_usual_agent, context.home, context.environ, project)
+        usual_agents[command.agent] = usual
+        if usual not in shells:
+            shells = {**shells, **await _read_shells(context, command, [usual])}
+    calls = {key: shell.call for key, shell in shells.items()}
+    read = partial(usual_way.read_usual_way, context.home, command, calls, usual_agents, project)
+    try:
+        return await context.in_thread(read)
+    except SotError as error:
+        raise RefusedError(error.message) from error
+
+
 async def _record_plan(core: EngineCore, tasks: Sequence[PlannedTask], proposal: Proposal | None) -> None:
     core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
     if proposal:
@@ -175,7 +200,7 @@ def _complete_tasks(
 
 async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:
     """Read the list here, and have the machine that the command names make the plan."""
-    from sot_tui.engine.planned import planning  # noqa: PLC0415  (as above)
+    from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (as above)
 
     if command.in_place and command.source is None:
         raise RefusedError("a task for another machine needs a new worktree")
@@ -187,8 +212,10 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
         return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
     tasks = tuple(task._replace(text=task.title) for task in draft.tasks)
     here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
+    shells = await _read_shells(context, command, agent_choice.list_requested_agents(command))
     forwarded = replace(
         command,
+        usual_way=await _read_usual_way(context, command, tasks[0].project, shells, None),
         root=tasks[0].root,
         source=draft.source,
         earlier_lines=draft.earlier_lines,
@@ -214,9 +241,9 @@ def _read_last_machine(core: EngineCore, command: PlanTasks, project: str) -> st
     return ""
 
 
-def _refuse_for(warnings: Sequence[PlanWarning], topics: Container[str]) -> None:
+def _refuse_for(warnings: Sequence[PlanWarning], is_refusal: Callable[[PlanWarning], bool]) -> None:
     for warning in warnings:
-        if warning.topic in topics:
+        if is_refusal(warning):
             raise RefusedError(warning.problem)
 
 
@@ -253,7 +280,7 @@ async def _describe_night(
 ) -> str:
     core = context.core
     stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
-    survives_reboot = all(warning.topic != MACHINE for warning in warnings)
+    survives_reboot = not any(map(machine_warnings.MACHINE.covers, warnings))
     places = core.settings.config.values["max_working"]
     pace = f"Up to {places} agents work at a time, and go on"
     if places == 1:

@@ -15,7 +15,7 @@ from sot_tui.engine.planned.lists.reading import EarlierTask, ReadTask
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.fleet.planned.task_list import fingerprint
-from sot_tui.fleet.planned.values import HISTORY, RESEMBLES, PlanWarning
+from sot_tui.fleet.planned.warnings import lists as warnings
 from sot_tui.work.outcomes import judging, lost_folders
 from sot_tui.work.outcomes.judging import Whereabouts
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.task_records import TaskRecord, TaskRecords
     from sot_tui.fleet.planned.task_file import StoredTask
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _MIN_LIKENESS = 0.85
 """How much of two titles must be the same for one to pass for an edit of the other."""
@@ -84,29 +85,25 @@ class EarlierTasks:
     def list_warnings(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
         """Warn of each line that may have been done before. Call it once `find` has seen the whole list."""
         if self._records and self._records.damage:
-            problem = "It is not known whether some of these tasks have landed before"
-            yield PlanWarning(
-                HISTORY, problem, sanitize_line(self._records.damage[0].upper() + self._records.damage[1:])
-            )
+            yield warnings.warn_of_damaged_records(self._records.damage)
         unknown_lines = []
         for new in new_tasks:
             records = [record for key in new.keys for record in self._list_records(key)]
-            doubt = self._describe_doubt(records[-1]) if records else None
+            doubt = self._find_doubt(new, records[-1]) if records else None
             if doubt:
-                yield PlanWarning(
-                    RESEMBLES, sanitize_line(f"{quote_title(new.title)} has run before, {doubt}"), line=new.line
-                )
+                yield doubt
             elif not records and self._active_by_key.keys().isdisjoint(new.keys):
                 unknown_lines.append(new)  # any other was put back by the user, or its work was discarded
         if unknown_lines:
             yield from self._warn_of_resemblance(unknown_lines)
 
-    def _describe_doubt(self, record: TaskRecord) -> str | None:
+    def _find_doubt(self, new: ReadTask, record: TaskRecord) -> PlanWarning | None:
         """Say what the user should know before a task's line is planned again."""
         if record.outcome is Outcome.UNKNOWN:
-            return "and it is not known whether it landed"
+            return warnings.warn_of_unknown_outcome(quote_title(new.title), new.line)
         if self._records and record.has_kept_work and lost_folders.is_lost(self._records, record):
-            return f"and `{lost_folders.format_restore_command(record.name)}` brings its work back"
+            command = lost_folders.format_restore_command(record.name)
+            return warnings.warn_of_kept_work(quote_title(new.title), new.line, command)
         return None
 
     def _warn_of_resemblance(self, new_tasks: Iterable[ReadTask]) -> Iterator[PlanWarning]:
@@ -125,8 +122,9 @@ class EarlierTasks:
             old_title = active[title].task.title if title in active else records[title].title
             earlier = _describe_active_task(active[title]) if title in active else self._describe_record(records[title])
             if earlier:
-                problem = f"{quote_title(new.title)} resembles {quote_title(old_title)}, already {earlier.state}"
-                yield PlanWarning(RESEMBLES, sanitize_line(problem), line=new.line)
+                yield warnings.warn_of_resemblance(
+                    quote_title(new.title), new.line, quote_title(old_title), earlier.state
+                )
 
     def _describe_record(self, record: TaskRecord) -> EarlierTask | None:
         if record.id not in self._described and self._records:

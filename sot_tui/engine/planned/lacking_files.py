@@ -6,8 +6,7 @@ import os
 import re
 from typing import TYPE_CHECKING
 
-from sot_tui.base.text import sanitize_line
-from sot_tui.fleet.planned.values import FILES, SETUP, PlanWarning
+from sot_tui.fleet.planned.warnings import project as warnings
 from sot_tui.work import git, ignored_files
 from sot_tui.work.working_copy.instruction_files import list_untracked_instructions
 
@@ -16,14 +15,11 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.prompts.attachments import AttachmentStore
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _PATH = re.compile(r"[\w./~-]+")
 _REQUIREMENT = re.compile(r"Requirements:? \d")
 """Kiro cites by number from the `requirements.md` beside its list."""
-
-
-def _join(names: set[str]) -> str:
-    return sanitize_line(", ".join(sorted(names)), 200)
 
 
 class LackingFiles:
@@ -67,15 +63,14 @@ class LackingFiles:
         }
 
     def list_warnings(self, *, are_attached: bool) -> Iterator[PlanWarning]:
-        for topic, why, lacking in ((FILES, "not committed", self._uncommitted), (SETUP, "ignored", self._ignored)):
+        for lacking, are_ignored in ((self._uncommitted, False), (self._ignored, True)):
             if instructions := lacking & self._instructions:
-                problem = f"The tasks will lack your instructions in {_join(instructions)} ({why})"
-                yield PlanWarning(topic, problem, "Commit it first" if topic == FILES else "")
+                yield warnings.warn_of_lacking_instructions(instructions, are_ignored=are_ignored)
             names = lacking - self._instructions
-            if names and not (are_attached and topic == FILES):
-                yield PlanWarning(topic, f"The worktrees will lack what the tasks refer to: {_join(names)} ({why})")
+            if names and (are_ignored or not are_attached):  # an ignored file is never attached
+                yield warnings.warn_of_lacking_files(names, are_ignored=are_ignored)
         if self._edited and not are_attached:
-            yield PlanWarning(FILES, f"The worktrees will lack your uncommitted edits of {_join(self._edited)}")
+            yield warnings.warn_of_uncommitted_edits(self._edited)
 
     def attach(self, task: PlannedTask, store: AttachmentStore) -> str:
         """Copy the files that a task refers to and that are not committed as they are. Return what to add to it."""

@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING
 from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.overview import quote_title
-from sot_tui.fleet.planned.values import DOWNLOAD, ISSUE, PlanWarning
+from sot_tui.fleet.planned.warnings import agents as warnings
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _NOT_PROSE = re.compile(r"(?ms)```.*?```|`[^`\n]*`|^> [^\n]*")
 """Code and quotations. A number there is a colour, or belongs to somebody else's text."""
@@ -36,12 +37,10 @@ def list_warnings(tasks: Sequence[PlannedTask]) -> Iterator[PlanWarning]:
     """Warn of the issues that sandboxed tasks cannot read, and of the downloads that they cannot make."""
     numbers = dict.fromkeys(number for task in tasks for number in _list_unquoted_issues(task.text))
     for number in list(numbers)[:_MAX_ISSUES]:
-        yield PlanWarning(ISSUE, f"A task names #{number}, which it cannot read in the sandbox", issue=number)
+        yield warnings.warn_of_unreadable_issue(number)
     for task in tasks:
         if _DOWNLOAD.search(task.text.partition(CONTEXT_START)[0]):
-            title = quote_title(sanitize_line(task.title, _TITLE_CHARS))
-            problem = f"{title} may need a download, which the sandbox forbids"
-            yield PlanWarning(DOWNLOAD, problem, "Install and commit that first, or plan the task in another mode")
+            yield warnings.warn_of_download(quote_title(sanitize_line(task.title, _TITLE_CHARS)))
 
 
 def add_issues(task: PlannedTask, quotations: Mapping[int, str]) -> PlannedTask:

@@ -10,7 +10,6 @@ from sot_tui.agents.definition import expand_home
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.task_text import make_unique, make_worktree_name
-from sot_tui.base.text import sanitize_line
 from sot_tui.base.user_input import resolve_typed_path
 from sot_tui.caller import identity
 from sot_tui.engine.planned import offline
@@ -23,7 +22,8 @@ from sot_tui.fleet.agent_keys import make_planned_task_id
 from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN, StartCondition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListReport, TaskList, begins_with_command, quote_command
-from sot_tui.fleet.planned.values import COMMAND, HISTORY, PlannedTask, PlanWarning, check_limits
+from sot_tui.fleet.planned.values import PlannedTask, check_limits
+from sot_tui.fleet.planned.warnings import lists as list_warnings
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import start_point
 from sot_tui.work.outcomes import judging
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.planned.task_file import TaskFileContents
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 class DraftPlan(NamedTuple):
@@ -92,12 +93,12 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     check_limits([task.text for task in listed])
     slashed = [task for task in listed if begins_with_command(task.text)]
     if slashed and not request.commands:
-        names = sanitize_line(", ".join(dict.fromkeys(task.text.split()[0] for task in slashed)), 60)
-        warnings.append(PlanWarning(COMMAND, f"{names} will be sent as text, not as a command", line=slashed[0].line))
+        commands = (task.text.split()[0] for task in slashed)
+        warnings.append(list_warnings.warn_of_commands(commands, slashed[0].line))
         listed = [task._replace(text=quote_command(task.text)) for task in listed]
     tasks = _build_tasks(core.home, request, top, listed, [stored.task for stored in known.tasks])
     if move := describe_move(core.environ, top):
-        warnings.insert(0, PlanWarning(HISTORY, move.sentence, move.advice))
+        warnings.insert(0, list_warnings.warn_of_moved_project(move.sentence, move.advice))
     lacking = LackingFiles(top, request.source.path if request.source else "", tasks)
     warnings += lacking.list_warnings(are_attached=request.attach_files)
     places = [line.line for line in report.lines if line.is_task] if report else range(len(tasks))

@@ -15,7 +15,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import TaskPlan
-from sot_tui.fleet.planned.values import BASE_FAILS, FILES, SETUP
+from sot_tui.fleet.planned.warnings import servers as server_warnings
+from sot_tui.fleet.planned.warnings.guards import OTHER_SETTINGS
+from sot_tui.fleet.planned.warnings.project import BASE_FAILS, FILES, NOT_APPROVED, SETUP
 from sot_tui.servers import links, plan_warnings, proposing, secrets, sending
 from sot_tui.servers.values import SurveyQuestion
 
@@ -23,12 +25,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.engine.client import PlanTasks
-    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.servers.connection import Server
     from sot_tui.servers.links import Link
     from sot_tui.servers.sending import ProjectBranch
-
-_SETUP_REMEDY = "Add it to the project's copied files here"
 
 
 def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment_tags: Sequence[str]) -> TaskPlan:
@@ -51,16 +51,16 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
         caller_pid=0,
         base=branch.name if survey.commits else "",
         try_base=request.try_base and is_current,
+        usual_way=request.usual_way if survey.guards else None,  # an older engine refuses the field
     )
     plan = _request_plan(server, forwarded)
     if not request.preview:
         sending.survey_copy(server, link, question)  # so that a plan here knows these lines
-    is_outdated = {FILES} if is_current else {FILES, BASE_FAILS}
-    warnings = (
-        *plan_warnings.warn_of_copy(server, branch, files, survey),
-        *_warn_of_files(draft),
-        *(warning for warning in plan.warnings if warning.topic not in is_outdated),
-    )
+    own_warnings = (*plan_warnings.warn_of_copy(server, branch, files, survey), *_warn_of_files(draft))
+    superseded = {FILES.topic} if is_current else {FILES.topic, BASE_FAILS.topic}
+    warnings = (*own_warnings, *(warning for warning in plan.warnings if warning.topic not in superseded))
+    if any(map(OTHER_SETTINGS.covers, own_warnings)):  # they name the commands that were sent and not approved
+        warnings = tuple(warning for warning in warnings if warning not in NOT_APPROVED)
     if plan.base and not is_current:
         unsent = pluralize(proposing.count_unsent_commits(branch, survey), "new commit")
         plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")
@@ -74,7 +74,7 @@ def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan
     folder = proposing.propose_copy(server, branch).folder
     files = secrets.list_copied_files(branch.project)
     survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
-    about_list = (warning for warning in draft.warnings if warning.topic not in {FILES, SETUP})
+    about_list = (warning for warning in draft.warnings if warning.topic not in {FILES.topic, SETUP.topic})
     return replace(
         draft,
         message=f"The first plan creates {folder} there. Only then are its agents and its set-up examined.",
@@ -84,10 +84,9 @@ def _preview_without_copy(server: Server, branch: ProjectBranch, draft: TaskPlan
 
 
 def _warn_of_files(draft: TaskPlan) -> list[PlanWarning]:
-    """Only home can judge the files that the tasks refer to. The key for solving would open the server's set-up."""
-    uncommitted = (warning for warning in draft.warnings if warning.topic == FILES)
-    ignored = (warning._replace(remedy=_SETUP_REMEDY) for warning in draft.warnings if warning.topic == SETUP)
-    return [*uncommitted, *ignored]
+    """Only home can judge the files that the tasks refer to."""
+    ignored = map(server_warnings.adapt_to_server, filter(SETUP.covers, draft.warnings))
+    return [*filter(FILES.covers, draft.warnings), *ignored]
 
 
 def _upload_attachments(server: Server, tags: Sequence[str]) -> None:

@@ -46,4 +46,6 @@ def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]
         warnings.append(f"Its review has {review.open_findings} open {findings}")
     if open_mail := describe_open_mail(agent):
         warnings.append(f"It has {open_mail}")
+    if agent.task:
+        warnings += agent.task.weaker_guards
     return warnings

@@ -30,6 +30,8 @@ class StartedTask(NamedTuple):
     planned_at: float | None = None
     ended_exchanges: tuple[str, ...] = ()
     """The addresses to which the agent may not write until its next prompt."""
+    weaker_guards: tuple[str, ...] = ()
+    """What has guarded its agent less than usual, as sentences."""
 
 
 class MissingFolder(NamedTuple):

@@ -27,6 +27,8 @@ class TaskAgent(NamedTuple):
     """As in `Session.account`."""
     mode: str = ""
     """The permission mode that is part of its arguments, if one was chosen by name."""
+    weaker_guards: tuple[str, ...] = ()
+    """What guards it less than usual, as sentences for the landing of its tasks."""
 
 
 def name_agent(key: str) -> str:

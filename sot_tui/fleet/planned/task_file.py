@@ -86,6 +86,8 @@ class StoredTask(NamedTuple):
     """The agent and mode that it tries, if it is only a trial (`engine/planned/trials/agents.py`)."""
     kept_text: str | None = None
     """The `own_text` of a finished task, for the message of its commit."""
+    weaker_guards: tuple[str, ...] = ()
+    """As in `TaskAgent`."""
 
     @property
     def own_text(self) -> str:
@@ -97,14 +99,15 @@ class StoredTask(NamedTuple):
         task = self.task._replace(
             agent=agent.key, account=agent.account, arguments=agent.arguments, other_agent=other.key if other else ""
         )
-        return self._replace(task=task, login=agent.login, other=other)
+        return self._replace(task=task, login=agent.login, other=other, weaker_guards=agent.weaker_guards)
 
     def swap_agents(self) -> StoredTask | None:
         """Return the task as its other agent would run it; None if it has none, or a start has already begun."""
         if self.other is None or self.owns_folder:
             return None
         task = self.task
-        return self.give_to(self.other, TaskAgent(task.agent, task.account, task.arguments, self.login))
+        own = TaskAgent(task.agent, task.account, task.arguments, self.login, weaker_guards=self.weaker_guards)
+        return self.give_to(self.other, own)
 
 
 class TaskFileContents(NamedTuple):
@@ -136,6 +139,7 @@ class TaskFileContents(NamedTuple):
                         task.prompt_id,
                         task.planned_at or None,
                         stored.ended_exchanges,
+                        stored.weaker_guards,
                     )
         return started
 

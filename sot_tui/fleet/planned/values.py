@@ -97,63 +97,6 @@ class PlannedTask(NamedTuple):
         return ", ".join(filter(None, (format_condition(self.when, now), self.note)))
 
 
-class PlanWarning(NamedTuple):
-    """Something that would stop planned tasks while nobody watches."""
-
-    topic: str
-    problem: str
-    remedy: str = ""
-    """What the user can do about it. Empty where a dashboard and a command each give their own advice."""
-    line: int = 0
-    """The line of the list that it is about."""
-    agent: str = ""
-    """The agent that it is about."""
-    output: tuple[str, ...] = ()
-    """What a failed command printed."""
-    issue: int | None = None
-    """The number of the issue that it is about."""
-    branch: str = ""
-    """The branch that it is about."""
-
-    @property
-    def is_failed_trial(self) -> bool:
-        return self.topic == TRIAL and bool(self.remedy)
-
-
-NEEDS_OPEN_DASHBOARD = 'Nothing starts once you quit, as on_leave is "never"'
-"""The `problem` of a plan that no background service will run."""
-
-TRUST = "trust"
-MODE = "mode"
-SANDBOX = "sandbox"
-SETUP = "set-up"
-CHECK = "check"
-MACHINE = "machine"
-REFUSAL = "refusal"
-NESTING = "nesting"
-PROSE = "prose"
-OUTWARD = "outward"
-RESEMBLES = "resembles"
-HISTORY = "history"
-RED_TEST = "red test"
-DEPENDENCY = "dependency"
-TABLE = "table"
-COMMAND = "command"
-FILES = "files"
-ISSUE = "issue"
-DOWNLOAD = "download"
-BASE_FAILS = "base fails"
-BASE_LACKS = "base lacks"
-TRIAL = "trial"
-ON_TRIAL = "on trial"
-SERVER_LACKS = "server lacks"
-SECRETS = "secrets"
-DIVERGED = "diverged"
-"""The values of `PlanWarning.topic`."""
-DOUBTS = frozenset({NESTING, PROSE})
-"""A list with one of these warnings is planned only once the user has said how to read it."""
-
-
 def check_limits(texts: Sequence[str]) -> None:
     """Raise RefusedError unless tasks with these texts can all wait at once."""
     if len(texts) > MAX_TASKS:

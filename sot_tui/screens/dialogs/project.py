@@ -271,12 +271,18 @@ async def _report_trial(machine: MachineState, folder: str) -> None:
 
 
 async def ask_if_due(
-    screen: BaseScreen[Any], machine: MachineState, folder: str, *, for_new_worktree: bool, needs_check: bool = False
+    screen: BaseScreen[Any],
+    machine: MachineState,
+    folder: str,
+    *,
+    for_new_worktree: bool,
+    needs_check: bool = False,
+    own: ProjectQuestion | None = None,
 ) -> bool | None:
     """Show the project dialog if the project is new or a command that is needed now is unapproved.
 
     Returns True if the user answered, False if they went back, and None if nothing had to be asked. Call it in a
-    worker.
+    worker. For a server's copy, `own` is the question of the project here.
     """
     question = (await machine.client.run_command(ReadProjectQuestion(folder, only_if_due=True))).question
     if question is None or not screen.is_open:  # an older engine, or an error that the next step reports
@@ -285,15 +291,18 @@ async def ask_if_due(
     is_setup_open = for_new_worktree and not question.is_setup_approved
     is_check_open = needs_check and not question.is_check_approved
     if question.is_new or is_setup_open or is_check_open or not question.is_teardown_approved:
-        return await screen.push_screen_and_await_result(ProjectDialog(machine, question))
+        return await screen.push_screen_and_await_result(ProjectDialog(machine, question.prefer(own)))
     return None
 
 
-async def open_project_dialog(screen: BaseScreen[Any], machine: MachineState, folder: str) -> bool:
+async def open_project_dialog(
+    screen: BaseScreen[Any], machine: MachineState, folder: str, own: ProjectQuestion | None = None
+) -> bool:
     """Ask a project's question again, and return whether it was answered. Call it in a worker."""
     result = await machine.client.run_command(ReadProjectQuestion(folder or ("~" if machine.name else os.getcwd())))
     if result.question is None:
         machine.show_error(result.error)
         return False
     notes = (result.trial.message, *result.question.notes) if result.trial else result.question.notes
-    return await screen.push_screen_and_await_result(ProjectDialog(machine, result.question._replace(notes=notes)))
+    question = result.question._replace(notes=notes).prefer(own)
+    return await screen.push_screen_and_await_result(ProjectDialog(machine, question))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.fleet.planned.task_list import ListLine, summarize_earlier_lines
-from sot_tui.fleet.planned.values import PlanWarning
+from sot_tui.fleet.planned.warnings.values import PlanWarning
 from sot_tui.screens import show
 from sot_tui.screens.widgets.lines import StyledTextSpan
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.agents import catalog
 from sot_tui.fleet.machine_keys import name_machine
-from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import TaskAgent, describe_agents, describe_modes
 from sot_tui.fleet.planned.conditions import format_condition_in_plan
 from sot_tui.fleet.planned.task_list import IN_ORDER, MEANINGS, RUN_COSTS
+from sot_tui.fleet.planned.values import format_time_limit
+from sot_tui.fleet.planned.warnings.kinds import get_kind
+from sot_tui.fleet.planned.warnings.trials import ON_TRIAL
+from sot_tui.fleet.planned.warnings.values import PlanKeys, Solution
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
@@ -20,53 +22,20 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.fleet.planned.task_list import ListLine, ListReport
-    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _LABEL_GAP_CELLS = 2
 _SETTING_ROWS = 8
-_SOLUTIONS = {
-    topics.TRUST: "show its question",
-    topics.DEPENDENCY: "run the list in order",
-    topics.SANDBOX: "try again",
-    topics.BASE_FAILS: "look at its commands and check again",
-    topics.TRIAL: "try it, which costs one short turn",
-}
-"""What the key for solving does about a warning, even if that has a remedy for the command line."""
-_SOLUTIONS_WITHOUT_REMEDY = {
-    topics.MODE: "use its sandbox, in which it never asks",
-    topics.SETUP: "set up the project",
-    topics.CHECK: "set up the project",
-    topics.NESTING: "make such lines tasks",
-    topics.PROSE: "leave it out",
-    topics.OUTWARD: "leave it out",
-    topics.RESEMBLES: "leave it out",
-    topics.RED_TEST: "give each phase one agent",
-    topics.COMMAND: "send it as a command",
-    topics.FILES: "attach it to the tasks",
-    topics.SECRETS: "send it",
-    topics.DIVERGED: "keep them on another branch there",
-    topics.ISSUE: "read it, and once more to add it to the task",
-}
 
 
-def describe_solution(warning: PlanWarning, request: PlanTasks, plan: TaskPlan) -> str:
-    """Return what the key for solving does about a warning, or "" if it can do nothing."""
-    if warning.topic == topics.MODE and not plan.agents:  # an engine that knows no sandbox
-        return "change the mode" if catalog.get_agent_definition(request.agent).start_modes else ""
-    if warning.topic in _SOLUTIONS:
-        return _SOLUTIONS[warning.topic]
-    return "" if warning.remedy else _SOLUTIONS_WITHOUT_REMEDY.get(warning.topic, "")
+def find_solution(warning: PlanWarning, request: PlanTasks) -> Solution | None:
+    """Return what the key for solving does about a warning, if it can do anything."""
+    return get_kind(warning).find_solution(warning, request.agent)
 
 
-def describe_remedy(warning: PlanWarning, solution: str, machine: str) -> str:
-    if not solution:
-        return name_machine(warning.remedy, machine) or "Check its own settings"
-    press = f"Press {key_label_for('settle', KeyContext.PLAN)} to"
-    if warning.is_failed_trial:
-        return f"{warning.remedy}. {press} try again"
-    if warning.topic == topics.SANDBOX:
-        return f"{press} {solution}, or {key_label_for('mode', KeyContext.PLAN)} for another mode"
-    return f"{press} {solution}"
+def describe_remedy(warning: PlanWarning, request: PlanTasks, machine: str) -> str:
+    keys = PlanKeys(key_label_for("settle", KeyContext.PLAN), key_label_for("mode", KeyContext.PLAN))
+    return name_machine(get_kind(warning).advise_in_dashboard(warning, request.agent, keys), machine)
 
 
 def describe_shown_issue() -> str:
@@ -87,7 +56,7 @@ def sort_warnings(request: PlanTasks, plan: TaskPlan) -> list[PlanWarning]:
     """Put first those that a key can solve. A trial that runs keeps the place of its offer."""
 
     def is_left_to_user(warning: PlanWarning) -> bool:
-        return warning.topic != topics.ON_TRIAL and not describe_solution(warning, request, plan)
+        return not (ON_TRIAL.covers(warning) or find_solution(warning, request))
 
     return sorted(plan.warnings, key=is_left_to_user)
 
@@ -118,7 +87,7 @@ def list_settings(
         settings += _describe_run(reading.source.run, len(plan.tasks))
     if reading.first_nested:
         settings.append(("Nested items", MEANINGS.get(reading.source.nested, "")))
-    limit = topics.format_time_limit(request.time_limit or 0)
+    limit = format_time_limit(request.time_limit or 0)
     settings.append(("Time limit", f"{limit} for each task" if request.time_limit else limit))
     if request.tries:
         settings.append(("Tries", _describe_tries(request.tries)))

@@ -1,83 +1,103 @@
-"""Where an open plan's tasks will run, and the warnings that are settled in a dialog of their own."""
+"""Settles a plan's warnings: applies the solution that a warning's kind names."""
 
 from __future__ import annotations
 
-import os
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
-from sot_tui.engine.client import CompareWithClone, ProposeCopy
-from sot_tui.fleet.planned import values as topics
-from sot_tui.screens.dialogs.project import ask_if_due, open_project_dialog
-from sot_tui.screens.merges.target_picker import MachinePicker
+from sot_tui.agents.permission_modes import SANDBOX
+from sot_tui.engine.client import CompleteWord, PromptTarget, ProposeCopy
+from sot_tui.fleet.planned.task_list import IN_ORDER, PHASES
+from sot_tui.fleet.planned.warnings.agents import TRUST
+from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
+from sot_tui.screens.dialogs.project import open_project_dialog
+from sot_tui.screens.planned import corrections, places
+from sot_tui.screens.planned.trust import ask_for_trust
 from sot_tui.screens.servers import sending
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from sot_tui.engine.client import PlanTasks, TaskPlan
-    from sot_tui.fleet.planned.values import PlanWarning
-    from sot_tui.screens.base_screen import BaseScreen
-    from sot_tui.screens.window_state import MachineState
-
-_PROJECT_TOPICS = frozenset({topics.SETUP, topics.CHECK, topics.BASE_FAILS})
-TOPICS_THAT_CHANGE_THE_CHECK = _PROJECT_TOPICS | {topics.SECRETS, topics.DIVERGED}
-"""Once such a warning is settled, the base is tried again."""
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.screens.planned.plan_view import PlanView
 
 
-class Place(NamedTuple):
-    """The machine on which a plan's tasks run, and their folder there."""
+class WarningSettler:
+    """Call its coroutines in a worker. Each ends with a new preview in `view`, unless it shows something else."""
 
-    machine: MachineState
-    root: str
+    def __init__(self, view: PlanView[Any]) -> None:
+        self._view = view
+        self._asked_agents: set[tuple[str, str]] = set()
+        """The machines and agents whose question about trusting the project has been shown."""
 
+    def find_unasked_question(self) -> PlanWarning | None:
+        """Return the warning of an agent's first question that the user has not been shown yet."""
+        machine = self._view.request.machine
+        questions = filter(TRUST.covers, self._view.warnings)
+        return next((warning for warning in questions if (machine, warning.agent) not in self._asked_agents), None)
 
-def find_place(asked: MachineState, request: PlanTasks, plan: TaskPlan) -> Place:
-    """`asked` is the machine whose engine gets the request. It passes on one that names a server."""
-    server = asked.dashboard.machines.get(request.machine) if request.machine and plan.tasks else None
-    return Place(server, plan.tasks[0].root) if server else Place(asked, request.root)
+    async def settle(self, warning: PlanWarning, solution: Solution) -> None:
+        view = self._view
+        with view.showing_refusal():
+            if corrected := self._correct_request(warning, solution):
+                await view.preview(corrected)
+            elif solution is Solution.READ_ISSUE and warning.issue:
+                await self._show_issue(warning.issue)
+            elif solution is Solution.ANSWER_QUESTION:
+                await self._ask_for_trust(warning.agent)
+            else:
+                await self._ask_in_other_dialog(warning, solution)
+                # Each of those dialogs can change what the check does.
+                await view.preview(replace(view.request, try_base=bool(view.plan.base)))
 
+    def _correct_request(self, warning: PlanWarning, solution: Solution) -> PlanTasks | None:
+        """Return None if the solution needs more than another request."""
+        request = self._view.request
+        plan = self._view.plan
+        reading = self._view.reading
+        corrected = {
+            Solution.USE_SANDBOX: replace(request, mode=SANDBOX),
+            Solution.TRY_SANDBOX_AGAIN: request,
+            Solution.CHANGE_MODE: corrections.choose_next_mode(request, plan),
+            Solution.RUN_IN_ORDER: corrections.change_list(request, run=IN_ORDER),
+            Solution.RUN_IN_PHASES: corrections.change_list(request, run=PHASES),
+            Solution.MAKE_NESTED_ITEMS_TASKS: corrections.choose_next_nesting(request, reading),
+            Solution.LEAVE_OUT: corrections.toggle_line(request, reading, warning.line),
+            Solution.SEND_AS_COMMAND: replace(request, commands=True),
+            Solution.ATTACH_FILES: replace(request, attach_files=True),
+            Solution.TRY_AGENT: replace(request, try_agent=warning.agent),
+            Solution.TRY_AGENT_AGAIN: replace(request, try_agent=warning.agent),
+        }
+        return corrected.get(solution)
 
-def list_servers(asked: MachineState, plan: TaskPlan) -> list[str]:
-    """List the machines to which a plan could be sent. Only a project of this machine can be, and only to worktrees."""
-    can_be_sent = not asked.name and all(task.has_worktree for task in plan.tasks)
-    return [name for name in asked.dashboard.machines if name] if can_be_sent else []
+    async def _show_issue(self, number: int) -> None:
+        view = self._view
+        # A server has no key for the forge.
+        target = PromptTarget(folder=view.request.root if view.request.machine else view.plan.tasks[0].root)
+        result = await view.machine_state.client.run_command(CompleteWord(target, f"#{number}"))
+        if not view.is_open:
+            return
+        if result.items:
+            view.show_issue(number, result.items[0].text)
+        view.show_error(result.error)
 
+    async def _ask_for_trust(self, agent: str) -> None:
+        view = self._view
+        self._asked_agents.add((view.request.machine, agent))
+        view.show_step("Waiting for the agent …")
+        terminal = await ask_for_trust(view, view.request, view.plan.tasks[0].project, agent)
+        if terminal and view.is_open:
+            view.dismiss(terminal)
+        else:
+            await view.preview(view.request)
 
-async def choose_machine(screen: BaseScreen[Any], servers: list[str], current: str) -> str | None:
-    """Return a server's name, "" for this machine, or None if the user goes back. With one server, nothing is asked."""
-    if len(servers) == 1:
-        return "" if current else servers[0]
-    chosen: str | None = await screen.push_screen_and_await_result(MachinePicker(screen.machine_state, servers))
-    return chosen
-
-
-async def prepare_server(screen: BaseScreen[Any], request: PlanTasks, show_step: Callable[[str], None]) -> bool:
-    """Ask what the request's server needs before its plan. Return False if the user goes back. Raises RefusedError."""
-    folder = await sending.prepare_copy(screen, ProposeCopy(request.root, request.machine, request.base), show_step)
-    server = screen.dashboard.machines.get(request.machine)
-    if folder is None or server is None:
-        return False
-    return await ask_if_due(screen, server, folder, for_new_worktree=True, needs_check=True) is not False
-
-
-async def settle_in_dialog(screen: BaseScreen[Any], warning: PlanWarning, request: PlanTasks, place: Place) -> None:
-    """Open the dialog that settles a warning, if it has one. Raises RefusedError."""
-    if warning.topic in _PROJECT_TOPICS:
-        await open_project_dialog(screen, place.machine, place.root)
-    elif warning.topic == topics.SECRETS:
-        await sending.offer_secrets_again(screen, ProposeCopy(request.root, request.machine, request.base))
-    elif warning.topic == topics.DIVERGED:
-        await sending.send_branches(screen, request.root, request.machine, warning.branch)
-
-
-async def compare_with_own_project(asked: MachineState, request: PlanTasks, plan: TaskPlan) -> tuple[PlanWarning, ...]:
-    """Say what a server's own folder lacks, if it is a clone of the project in which the dashboard was started."""
-    if not (asked.name and plan.tasks and plan.tasks[0].has_worktree):
-        return ()
-    task = plan.tasks[0]
-    query = CompareWithClone(os.getcwd(), asked.name, task.project, task.base)
-    if request.source and request.source.path:
-        path = os.path.join(task.root, request.source.path).removeprefix(f"{task.project}/")
-        query = replace(query, list_path=path)
-    return (await asked.dashboard.local.client.run_command(query)).warnings
+    async def _ask_in_other_dialog(self, warning: PlanWarning, solution: Solution) -> None:
+        view = self._view
+        request = view.request
+        match solution:
+            case Solution.SET_UP_PROJECT | Solution.REVIEW_COMMANDS:
+                await open_project_dialog(view, view.place.machine, view.place.root)
+            case Solution.USE_OWN_SETTINGS:
+                await places.offer_own_settings(view, request, view.place)
+            case Solution.SEND_SECRETS:
+                await sending.offer_secrets_again(view, ProposeCopy(request.root, request.machine, request.base))
+            case Solution.KEEP_SERVERS_COMMITS:
+                await sending.send_branches(view, request.root, request.machine, warning.branch)

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
 from sot_tui.engine.client import CountTrials
-from sot_tui.screens.planned.settling import find_place
+from sot_tui.screens.planned.places import find_place
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan

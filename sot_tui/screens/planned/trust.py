@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenShell, StopAgentTerminal
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
-from sot_tui.fleet.planned.values import TRUST
+from sot_tui.fleet.planned.warnings.agents import TRUST
 from sot_tui.fleet.values import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import sending
@@ -71,7 +71,7 @@ async def _relay_questions(screen: BaseScreen[Any], request: PlanTasks, agent: s
         line = machine.find_agent_list_entry(agent_id)
         if line is None or line.state is not State.BLOCKED:
             plan = await screen.machine_state.client.run_command(replace(request, preview=True))
-            is_trusted = not any(warning.topic == TRUST and warning.agent in {"", agent} for warning in plan.warnings)
+            is_trusted = not any(TRUST.covers(warning) and warning.agent in {"", agent} for warning in plan.warnings)
             if (line and line.agent.end_reason) or not screen.is_open or is_trusted:
                 return True
             continue

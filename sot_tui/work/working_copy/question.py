@@ -35,6 +35,10 @@ def is_local_settings_file(name: str) -> bool:
     return bool(_LOCAL_SETTINGS.search(name)) and not _NOT_FOR_WORKTREES.search(name)
 
 
+def get_recipe(settings: project.ProjectSettings) -> ProjectRecipe:
+    return ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
+
+
 def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     """Read a project's settings, and propose those that were never set. Raises SotError or OSError.
 
@@ -45,7 +49,7 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     config = project.read_git_config(top)
     settings = project.parse_project_settings(config)
     stored = dict(config)
-    current = ProjectRecipe(shlex.join(settings.copy), settings.setup, settings.check, settings.teardown)
+    current = get_recipe(settings)
     proposed = current
     warnings: list[str] = []
     notes: list[str] = []

@@ -59,6 +59,20 @@ class ProjectQuestion(NamedTuple):
     scripts: tuple[str, ...] = ()
     """The entries of `notes` that say what a script runs."""
 
+    def prefer(self, own: ProjectQuestion | None) -> ProjectQuestion:
+        """Return the question of a server's copy, proposing each setting that the user's `own` project has."""
+        if own is None:
+            return self
+        wanted = {key: value for key, value in own.current._asdict().items() if value}
+        replaced = (
+            f"Yours replaces `{sanitize_line(value, 500)}`, which is set there now."
+            for key, value in self.current._asdict().items()
+            if value and value != wanted.get(key, value)
+        )
+        scripts = tuple(dict.fromkeys((*own.scripts, *self.scripts)))
+        notes = tuple(dict.fromkeys((*replaced, *own.scripts, *self.notes)))
+        return self._replace(proposed=self.proposed._replace(**wanted), notes=notes, scripts=scripts)
+
     def list_notes_for_terminal(self) -> list[str]:
         """Return the notes, and name the offers, which only a dashboard can tick."""
         chains = (self.proposed.setup, self.proposed.check)

@@ -34,12 +34,13 @@ from sot_tui.fleet.planned.task_list import (
     describe_earlier_task,
     fingerprint,
 )
-from sot_tui.fleet.planned.values import MAX_TASKS, TITLE_CHARS, PlanWarning
+from sot_tui.fleet.planned.values import MAX_TASKS, TITLE_CHARS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from sot_tui.fleet.planned.task_list import TaskList
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 _PARTS_OF_PHASE = frozenset({words.NOTES, words.CRITERION})
 """Blocks that are left out for these reasons are not tasks, but the agent of their phase still gets their text."""

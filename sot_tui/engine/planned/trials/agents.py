@@ -28,7 +28,7 @@ from sot_tui.fleet.planned.agents import name_agent
 from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.fleet.planned.task_file import FAILED, StoredTask
 from sot_tui.fleet.planned.task_list import ListedTask
-from sot_tui.fleet.planned.values import ON_TRIAL, TRIAL, PlanWarning
+from sot_tui.fleet.planned.warnings import trials as warnings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work import removal
 from sot_tui.work.checks.inputs import read_approved_check
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.agents import TaskAgent
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.work.checks.values import BaseResult
 
 POLL_SECS = 0.5
@@ -73,22 +74,18 @@ class AgentTrials:
             return
         for (failed_project, trial), failure in self._failures.items():
             if failed_project == project:
-                problem = f"{name_agent(failure.agent)} failed its trial, but the project has changed since"
-                self._failures[project, trial] = PlanWarning(TRIAL, problem, agent=failure.agent)
+                self._failures[project, trial] = warnings.offer_trial_again(failure.agent)
 
     def list_running(self, project: str) -> list[str]:
         return [one.trial for one in self._store.tasks.values() if one.trial and one.task.project == project]
 
     def list_warnings(self, project: str, choice: AgentChoice) -> Iterator[PlanWarning]:
         for agent in choice.agents.values():
-            name = name_agent(agent.key)
             trial = _identify(agent)
             if trial in self.list_running(project):
-                remedy = "Its result will appear here. To cancel it, end its agent in the dashboard's list"
-                yield PlanWarning(ON_TRIAL, f"{name} is being tried", remedy, agent=agent.key)
+                yield warnings.report_running_trial(agent.key)
             elif trial not in choice.passed_trials:
-                offer = PlanWarning(TRIAL, f"{name} has not been tried in this project and mode", agent=agent.key)
-                yield self._failures.get((project, trial), offer)
+                yield self._failures.get((project, trial), warnings.offer_trial(agent.key))
 
     def draft_task(self, request: PlanTasks, choice: AgentChoice) -> StoredTask | None:
         """Return the task that tries `request.try_agent`, unless one runs already. It runs git."""
@@ -115,8 +112,7 @@ class AgentTrials:
                     start_defaults.save_passed_trial, core.home, core.environ, task.project, stored.trial
                 )
         except Exception as error:  # noqa: BLE001  (or the plan would wait for this trial for ever)
-            problem = f"The trial's result is unknown: {describe_error(error)}"
-            failure = PlanWarning(TRIAL, problem, "Fix that first", agent=task.agent)
+            failure = warnings.warn_of_unknown_result(task, describe_error(error))
         if failure:
             self._failures[task.project, stored.trial] = failure
         try:
@@ -134,7 +130,7 @@ class AgentTrials:
         """Return None once the check has passed."""
         task = stored.task
         if stored.stage == FAILED:
-            return failures.describe_no_run(task, task.note)
+            return warnings.warn_of_failed_start(task)
         steady_time = asyncio.get_running_loop().time  # it leaves out the time for which this engine could not look
         active_at = steady_time()
         looked_at = active_at
@@ -162,7 +158,7 @@ class AgentTrials:
                 base = self._get_base_result(task)
                 return failures.describe_failed_check(task, check, run, base_fails=bool(base and not base.has_passed))
             await asyncio.sleep(POLL_SECS)
-        return failures.describe_no_run(task, "its terminal was removed", "Leave it open next time")
+        return warnings.warn_of_removed_terminal(task)
 
     def _get_base_result(self, task: PlannedTask) -> BaseResult | None:
         trial = self._core.get(BaseTrials).latest.get(task.project)

@@ -9,7 +9,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
-from sot_tui.fleet.planned.values import BASE_FAILS, BASE_LACKS, PlanWarning
+from sot_tui.fleet.planned.warnings import project as project_warnings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work import git, project
 from sot_tui.work.branches import start_point
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.commands import CommandContext
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.fleet.values import Fleet
 
 
@@ -57,8 +58,7 @@ async def examine_base(context: CommandContext, request: PlanTasks, task: Planne
         return BaseReport(f"{name}, whose check is running", warnings, base.subject, is_on_trial=True)
     if trial.result.has_passed:
         return BaseReport(f"{name}, which passes its check", warnings, base.subject)
-    remedy = "Fix that first, or no task will pass"
-    failure = PlanWarning(BASE_FAILS, trial.result.message.rstrip("."), remedy, output=trial.result.output)
+    failure = project_warnings.warn_of_failing_base(trial.result.message, trial.result.output)
     return BaseReport(f"{name}, which has not passed its check", (failure, *warnings), base.subject)
 
 
@@ -91,8 +91,7 @@ def _find_or_start_trial(
 
 def _list_lacking_work(fleet: Fleet, base: _Base, now: float) -> Iterator[PlanWarning]:
     start = base.start
-    for warning in start.warnings:
-        yield PlanWarning(BASE_LACKS, warning, "Pull first if the tasks need those commits")
+    yield from map(project_warnings.warn_of_unpulled_commits, start.warnings)
     requests = set[str]()
     unmerged = 0
     for agent in get_roster(fleet):
@@ -111,8 +110,7 @@ def _list_lacking_work(fleet: Fleet, base: _Base, now: float) -> Iterator[PlanWa
     if unmerged:
         lacking.append(pluralize(unmerged, "finished task"))
     if lacking:
-        problem = f"{start.name} lacks the work of {' and '.join(lacking)}"
-        yield PlanWarning(BASE_LACKS, problem, "Merge that first if the new tasks need it")
+        yield project_warnings.warn_of_unmerged_work(start.name, lacking)
 
 
 def _get_base_of(fleet: Fleet, agent: AgentView) -> tuple[str, str] | None:

@@ -6,22 +6,20 @@ import os
 from contextlib import closing
 
 from sot_tui.agents.prompts.prompt_file import read_prompt_file
-from sot_tui.agents.sessions.session import get_nested_value
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
-from sot_tui.base.json_values import decode_stored_or_none, encode_value
+from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.fleet.machine_keys import name_machine
-from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.conditions import parse_condition
 from sot_tui.fleet.planned.task_list import NESTINGS, RUNS, ListedTask, TaskList
-from sot_tui.fleet.planned.values import PlannedTask, parse_tries
+from sot_tui.fleet.planned.values import PlannedTask, parse_time_limit, parse_tries
 from sot_tui.verbs.shared.console import is_typed_at_terminal, print_result, print_stderr
 from sot_tui.verbs.shared.planned import places
 from sot_tui.verbs.shared.planned.connection import PlanConnection
 from sot_tui.verbs.shared.planned.plan_text import print_plan
-from sot_tui.verbs.shared.planned.question import ask, confirm_plan
-from sot_tui.work.working_copy.values import ProjectQuestion
+from sot_tui.verbs.shared.planned.project_question import settle_project
+from sot_tui.verbs.shared.planned.question import confirm_plan
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -65,8 +63,8 @@ def plan_tasks(
             connection.plan_through_own_engine()
         if "--show" in values:
             return _show_text(connection, fields, values["--show"])
-        if may_ask:
-            _settle_project(connection, place.copy or place.root)
+        if may_ask and not place.is_sent:
+            settle_project(connection, place.root)
         plan = connection.plan(fields, preview=True)
         if machine and not place.is_sent:
             more = places.warn_of_clone(home, machine.name, plan, values.get("--tasks", ""))
@@ -107,7 +105,7 @@ def _build_command_fields(
     if "--share-with" in values:
         fields["shared_with"] = values["--share-with"]
     if "--time-limit" in values:
-        fields["time_limit"] = topics.parse_time_limit(values["--time-limit"])
+        fields["time_limit"] = parse_time_limit(values["--time-limit"])
     return fields
 
 
@@ -158,23 +156,3 @@ def _show_text(connection: PlanConnection, fields: Mapping[str, object], line: s
     text = connection.plan(fields, preview=True, shown=lines.index(line) + 1).shown_text
     print_result(sanitize_lines(text, len(text)))
     return ExitCode.OK
-
-
-def _settle_project(connection: PlanConnection, folder: str) -> None:
-    """Ask the project's question if it is open. Its commands are approved exactly as they are printed."""
-    reply = connection.engine.send_request(
-        "tui.do", command="read_project_settings", fields={"folder": folder, "only_if_due": True}
-    )
-    question = decode_stored_or_none(ProjectQuestion, get_nested_value(reply, "outcome", "question"))
-    if question and (question.is_new or not (question.is_setup_approved and question.is_check_approved)):
-        settings = question.proposed._asdict().items()
-        print_stderr("From this project's files and git settings (the check decides whether a task has passed):")
-        print_stderr(*(f"  {name:<9} {sanitize_line(value, len(value) + 1)}" for name, value in settings if value))
-        for note in question.list_notes_for_terminal():
-            print_stderr(sanitize_line(note, 600))
-        is_accepted = ask("Use these settings in this project's worktrees?")
-        connection.renew()
-        if is_accepted:
-            connection.engine.run_command(
-                "save_project_settings", folder=folder, answer=encode_value(question.proposed)
-            )

@@ -11,7 +11,8 @@ from sot_tui.base.json_values import JsonDecodingError, decode_value, json_keys
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.agents import TaskAgent  # noqa: TC001  (decoding uses it)
 from sot_tui.fleet.planned.task_list import ListReport  # noqa: TC001  (decoding uses it)
-from sot_tui.fleet.planned.values import PlannedTask, PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.values import PlannedTask  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (decoding uses it)
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.engine_start import connect_or_start_service
 from sot_tui.work import git

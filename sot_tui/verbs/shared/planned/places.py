@@ -8,9 +8,10 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity
-from sot_tui.servers import links, plan_warnings
+from sot_tui.servers import links, plan_warnings, sending
 from sot_tui.verbs.machines import remote_spawn, sent_projects
 from sot_tui.verbs.shared.console import print_stderr
+from sot_tui.verbs.shared.planned import project_question
 from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
 from sot_tui.work import git
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
     from sot_tui.caller.spawning import SpawnRequest
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.verbs.shared.planned.connection import Plan, PlanConnection
 
 
@@ -26,8 +27,6 @@ class Place(NamedTuple):
     root: str
     """The folder that the request names. For a project that is sent, it is the one here."""
     is_sent: bool = False
-    copy: str | None = None
-    """The sent project's folder on the server. None for a dry run, which creates none."""
 
 
 def find_place(
@@ -48,12 +47,21 @@ def find_place(
     if args.has_option("--dry-run", "--show"):
         return Place(root, is_sent=True)
     try:
-        with sent_projects.open_server(home, machine) as server:
-            link = sent_projects.prepare_copy(server, root, may_ask=may_ask)
+        _prepare_copy(home, connection, root, machine, may_ask=may_ask)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
+    return Place(root, is_sent=True)
+
+
+def _prepare_copy(home: CommHome, connection: PlanConnection, root: str, machine: str, *, may_ask: bool) -> None:
+    sending.find_branch(root)  # what cannot be sent is refused before any question
+    # The project's settings come first, since they name the files that are offered with the copy.
+    agreed = project_question.settle_project_before_sending(home, root, machine) if may_ask else None
+    with sent_projects.open_server(home, machine) as server:
+        link = sent_projects.prepare_copy(server, root, may_ask=may_ask)
     connection.renew()
-    return Place(root, is_sent=True, copy=link.copy)
+    if may_ask:
+        project_question.settle_copy(connection, root, link.copy, machine, agreed)
 
 
 def warn_of_clone(home: CommHome, machine: str, plan: Plan, list_file: str) -> list[PlanWarning]:

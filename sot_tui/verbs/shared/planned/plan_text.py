@@ -2,37 +2,24 @@
 
 from __future__ import annotations
 
-from sot_tui.agents import catalog
 from sot_tui.base.errors import UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.machine_keys import name_machine
-from sot_tui.fleet.planned import values as topics
 from sot_tui.fleet.planned.agents import describe_agents, describe_modes, name_agent
 from sot_tui.fleet.planned.conditions import format_condition_in_plan
-from sot_tui.fleet.planned.task_list import MEANINGS, RUN_COSTS, RUNS, ListLine, summarize_earlier_lines
+from sot_tui.fleet.planned.task_list import MEANINGS, RUN_COSTS, ListLine, summarize_earlier_lines
+from sot_tui.fleet.planned.values import format_time_limit
+from sot_tui.fleet.planned.warnings.kinds import get_kind
+from sot_tui.fleet.planned.warnings.lists import is_doubt
+from sot_tui.fleet.planned.warnings.trials import ON_TRIAL, TRIAL
 from sot_tui.verbs.shared.console import print_result, print_stderr
-from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.planned.values import PlanWarning
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
     from sot_tui.verbs.shared.planned.connection import Plan
 
 _OUTPUT_LINES = 12
-_REMEDIES = {
-    topics.NESTING: "Say which: --nested details, or --nested followers",
-    topics.PROSE: f"To go on, give --run with {' or '.join(RUNS)}; --skip {{}} leaves it out",
-    topics.OUTWARD: "To leave it out: --skip {}",
-    topics.RESEMBLES: "To leave it out: --skip {}",
-    topics.RED_TEST: "To give one agent the whole phase: --run phases",
-    topics.COMMAND: "To send it as a command: --commands",
-    topics.FILES: "Commit it first",
-    topics.ISSUE: "Copy its text into the list, or press s in the dashboard's plan",
-    topics.DEPENDENCY: "To keep the order of the list: --run in-order",
-    topics.SANDBOX: "Fix that, or plan with --mode usual",
-    topics.SECRETS: "The first plan in a terminal offers to send that; later, press s in the dashboard's plan",
-    topics.DIVERGED: "A plan in a terminal offers to keep them on another branch there",
-}
 
 
 def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
@@ -68,12 +55,12 @@ def print_plan(plan: Plan, now: float, machine: str, *, will_ask: bool) -> None:
         print_result(f"Each task has up to {plan.tasks[0].max_tries} tries.")
     limit = plan.tasks[0].time_limit_secs
     print_result(
-        f"A task is stopped after {topics.format_time_limit(limit)} of work (--time-limit)."
+        f"A task is stopped after {format_time_limit(limit)} of work (--time-limit)."
         if limit
         else "There is no time limit, so a task that loops keeps its place (--time-limit 1h)."
     )
     # Doubts come last, because the first one ends the command.
-    for warning in sorted(plan.warnings, key=lambda warning: warning.topic in topics.DOUBTS):
+    for warning in sorted(plan.warnings, key=is_doubt):
         _print_warning(plan, warning, machine, will_ask=will_ask)
 
 
@@ -81,14 +68,14 @@ def print_news(shown: Plan, plan: Plan, machine: str) -> None:
     """Print what the trials have found since a plan was shown."""
     if plan.base and plan.base != shown.base:
         _print_base(plan.base)
-    unproved = {warning.agent for warning in plan.warnings if warning.topic in {topics.TRIAL, topics.ON_TRIAL}}
+    unproved = {warning.agent for warning in plan.warnings if TRIAL.covers(warning) or ON_TRIAL.covers(warning)}
     for warning in shown.warnings:
-        if warning.topic == topics.ON_TRIAL and warning.agent not in unproved:
+        if ON_TRIAL.covers(warning) and warning.agent not in unproved:
             print_result(sanitize_line(f"{name_agent(warning.agent)} has passed its trial."))
     for warning in plan.warnings:
         if warning in shown.warnings:
             continue
-        if warning.topic == topics.ON_TRIAL:
+        if ON_TRIAL.covers(warning):
             print_result(sanitize_line(f"{warning.problem}. {warning.remedy}."))
         else:
             _print_warning(plan, warning, machine, will_ask=True)
@@ -99,9 +86,9 @@ def _print_base(base: str) -> None:
 
 
 def _print_warning(plan: Plan, warning: PlanWarning, machine: str, *, will_ask: bool) -> None:
-    remedy = _describe_remedy(warning, plan.tasks[0].agent, will_ask=will_ask)
+    remedy = get_kind(warning).advise_in_shell(warning, plan.tasks[0].agent, will_ask=will_ask)
     text = f"{sanitize_line(warning.problem, 600)}. {sanitize_line(remedy, 600)}"
-    if warning.topic in topics.DOUBTS:
+    if is_doubt(warning):
         raise UsageError(text)
     where = f" on {machine}" if machine else ""
     quoted = (sanitize_line(f"  > {line}", 200) for line in warning.output[-_OUTPUT_LINES:])
@@ -129,23 +116,3 @@ def _print_list_lines(plan: Plan, now: float, *, folds: bool) -> None:
         print_result(sanitize_line(f"{number} {indent}{text}", 240))
     if summary:
         print_result(f"{summary} (--dry-run lists them).")
-
-
-def _describe_remedy(warning: PlanWarning, agent: str, *, will_ask: bool) -> str:
-    if warning.topic == topics.TRIAL:
-        how = "answer s" if will_ask else "press s in the dashboard's plan"
-        if warning.remedy:
-            return f"{warning.remedy}. To try again, {how}"
-        return f"To try it, which costs one short turn, {how}"
-    if warning.topic in _REMEDIES:
-        return _REMEDIES[warning.topic].format(warning.line)
-    if warning.topic != topics.MODE:
-        other_way = "" if will_ask else ", or plan in a terminal without --yes"
-        return warning.remedy or f"To set it up, {HOW_TO_ANSWER}{other_way}"
-    if warning.agent:  # only an engine that knows the sandbox names it
-        return warning.remedy or "To use its sandbox, in which it never asks: --mode sandbox"
-    modes = catalog.get_agent_definition(agent).start_modes
-    if not modes:
-        return "Check its own settings"
-    _, mode_arguments = modes[0]
-    return f"To choose a mode, end the command with, say: -- {mode_arguments}"

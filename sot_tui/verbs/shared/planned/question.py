@@ -7,7 +7,7 @@ import select
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.planned.values import TRIAL
+from sot_tui.fleet.planned.warnings.trials import TRIAL
 from sot_tui.verbs.shared.planned.plan_text import print_news
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ def confirm_plan(connection: PlanConnection, fields: Mapping[str, object], shown
         shown = plan
         _print_question("Go ahead?")
         answer = _wait_for_answer(connection, plan)
-        untried = [warning.agent for warning in plan.warnings if warning.topic == TRIAL]
+        untried = [warning.agent for warning in plan.warnings if TRIAL.covers(warning)]
         if answer is None:
             os.write(2, b"\n")
             plan = connection.plan(fields, preview=True)

@@ -1,0 +1,65 @@
+"""Reads how a plan's agents would run on this machine by the user's own choices. It blocks, and raises SotError."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sot_tui.agents import arguments, catalog, custom_agents
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.caller import start_defaults
+from sot_tui.fleet.planned.guards import UsualWay
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.caller.start_defaults import LastUsedAgentAndArguments
+    from sot_tui.comm.home import CommHome
+    from sot_tui.engine.client import PlanTasks
+    from sot_tui.work.shell.agent_call import AgentCall
+
+
+def is_guarded(table: AgentDefinition, call: AgentCall, argv: Sequence[str], project: str) -> bool | None:
+    """Return whether an agent that is started like this asks or judges before commands; None if that is unknown."""
+    has_own_mode = arguments.has_option_or_subcommand(table, argv, table.options.modes)
+    # A start replaces the mode of an alias, but a function passes on its arguments itself.
+    replaces_mode = has_own_mode and not call.script
+    added = arguments.strip_permission_mode(table, call.arguments) if replaces_mode else call.arguments
+    return get_adapter(table.key).is_guarded(call.environ, project, (*table.start, *added, *argv))
+
+
+def wants_sandbox(request: PlanTasks, defaults: LastUsedAgentAndArguments, table: AgentDefinition) -> bool:
+    """Return whether the user has chosen the sandbox, for this plan or else for the project's last one."""
+    if request.mode or not defaults.sandbox:
+        return request.mode == SANDBOX
+    # A mode among arguments that were typed for this plan is a newer choice than the last plan's.
+    typed = request.arguments or ()
+    is_new = typed != defaults.arguments.get(request.agent, ())
+    return not (is_new and arguments.has_option_or_subcommand(table, typed, table.options.modes))
+
+
+def find_usual_agent(home: CommHome, environ: Mapping[str, str], folder: str) -> str:
+    return start_defaults.read_start_defaults(home, environ, folder).agent or catalog.DEFAULT.key
+
+
+def read_usual_way(
+    home: CommHome, request: PlanTasks, calls: Mapping[str, AgentCall], usual_agents: Mapping[str, str], project: str
+) -> UsualWay:
+    """`usual_agents` has the agent to compare each of the plan's with, and `calls` what their names mean here."""
+    environ = calls[request.agent].environ
+    defaults = start_defaults.read_start_defaults(home, environ, project)
+    tables = custom_agents.load_agent_definitions(home.disk, environ).tables
+    guarded = []
+    for key, usual in usual_agents.items():
+        is_own = key == request.agent
+        has_chosen_mode = is_own and request.mode not in {"", USUAL, SANDBOX}
+        if has_chosen_mode or usual not in tables:
+            continue
+        argv = defaults.arguments.get(usual, ())
+        if is_own and usual == key and request.arguments is not None:
+            argv = request.arguments
+        if is_guarded(tables[usual], calls[usual], argv, project):
+            guarded.append((key, usual))
+    table = tables.get(request.agent) or catalog.get_agent_definition(request.agent)
+    return UsualWay(wants_sandbox(request, defaults, table), tuple(guarded))
