@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.proposal_file import read_proposals
 from tests.support.polling import until
@@ -12,6 +13,14 @@ from tests.support.polling import until
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 LIST = "- touch good\n- touch broken\n"
+ROBIN = r"""#!/usr/bin/env bash
+while printf '\033]0;ready\007'; read -erp '> ' line; do
+  printf '\033]0;busy\007'; touch good; sleep 2; printf '\n\nSITREP: done.\n\n'
+done
+"""
+ROBIN_DEFINITION = (
+    'resume = ["{id}"]\nnew = ["{id}"]\n[titles]\nworking = "^busy"\nidle = "^ready"\n[input]\nmark = ">"\n'
+)
 
 
 class Proposer:
@@ -96,6 +105,25 @@ def test_new_proposal_replaces_the_open_one_and_a_decline_is_told_once(night, pe
     person.run("sot-tui reject shop")
     assert "has declined" in proposer.wait_for_only_message()
     assert night.states() == {}
+
+
+@pytest.mark.guard
+def test_proposed_agent_that_is_guarded_less_is_warned_of_in_the_plan_and_before_the_landing(night, person, proposer):
+    program = night.machine.write(".local/bin/robin", ROBIN)
+    program.chmod(0o755)
+    night.machine.write("../config/sot/agents/robin.toml", f'program = "{program}"\n{ROBIN_DEFINITION}')
+    night.machine.write("own.md", "- touch own\n")
+    assert "without asking, unlike" not in person.run(
+        f"sot-tui plan {night.machine.home}/own.md --agent robin --dry-run"
+    )
+
+    start_defaults.save_sandbox_choice(get_current_comm_home(), os.environ, str(night.project), is_chosen=True)
+    proposer.propose("- touch good\n", "--agent robin")
+    plan = person.run("sot-tui plan @shop")
+    assert "robin has no sandbox" in plan
+    assert "robin may run any command without asking, unlike Claude Code" in plan
+    night.wait_for(**{"touch-good": "passed"})
+    assert "It ran without your usual sandbox" in person.run("sot-tui merge shop/touch-good --commit --dry-run")
 
 
 def test_agent_cannot_approve_or_choose_what_is_the_users(night, proposer):

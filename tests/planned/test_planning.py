@@ -19,6 +19,7 @@ from sot_tui.engine.planned.lacking_files import LackingFiles
 from sot_tui.fleet.planned import values
 from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN
+from sot_tui.fleet.planned.guards import UsualWay
 from sot_tui.fleet.planned.task_list import ListedTask, TaskList
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus, ServiceFailure
 from sot_tui.setup import services
@@ -95,7 +96,9 @@ def test_task_with_a_broken_agent_definition_is_refused():
     folder.mkdir(parents=True)
     (folder / "claude.toml").write_text("=")
     with pytest.raises(RefusedError, match=r"claude\.toml"):
-        AgentChoice(get_current_comm_home(), PlanTasks("/src", ()), {"claude": AgentCall(dict(os.environ))}, "/src")
+        AgentChoice(
+            get_current_comm_home(), PlanTasks("/src", ()), {"claude": AgentCall(dict(os.environ))}, "/src", UsualWay()
+        )
 
 
 async def test_plan_is_stored_once_and_never_by_a_preview(engine, plan):
@@ -174,7 +177,7 @@ async def test_planning_a_list_again_adds_only_its_new_task_after_the_earlier_on
     again = await plan(source=TaskList("- Round tax\n- Do as notes.md says", run="in-order"))
     assert [stored.task.text for stored in engine.on_disk.tasks] == ["Round tax", "Do as notes.md says"]
     assert (again.tasks[0].when.kind, again.tasks[0].when.folder) == (AFTER, first.folder)
-    assert [warning.topic for warning in again.warnings] == [values.FILES, values.TRIAL]
+    assert [warning.topic for warning in again.warnings] == ["files", "trial"]
 
 
 def test_files_are_attached_only_from_the_project_and_only_if_they_can_be_copied(shop, tmp_path):

@@ -5,7 +5,7 @@ import pytest
 from sot_tui.base.errors import SotError, UsageError
 from sot_tui.engine.planned.lists.reading import EarlierTask, ListReading
 from sot_tui.engine.planned.lists.vocabulary import make_title
-from sot_tui.fleet.planned import task_list, values
+from sot_tui.fleet.planned import task_list
 from sot_tui.fleet.planned.task_list import TaskList
 
 PHASED = """\
@@ -247,7 +247,7 @@ def test_choices_name_lines_that_exist_and_can_repeat_a_task_and_a_red_test_is_w
     again = ListReading(
         TaskList("- Add failing tests", run="in-order", keep=(1,)), lambda _: EarlierTask("merged", "a")
     )
-    assert (len(again.tasks), [warning.topic for warning in again.warnings]) == (1, [values.RED_TEST])
+    assert (len(again.tasks), [warning.topic for warning in again.warnings]) == (1, ["red test"])
 
 
 @pytest.mark.parametrize(

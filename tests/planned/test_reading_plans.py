@@ -6,12 +6,15 @@ import tomllib
 
 import pytest
 
+from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import UsageError
+from sot_tui.engine.planned import usual_way
 from sot_tui.fleet import labels
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.values import Fleet, RowSnapshot
+from sot_tui.work.shell.agent_call import AgentCall
 
 
 def evening():
@@ -79,3 +82,28 @@ def test_task_that_is_listed_beside_its_new_agent_keeps_a_readable_name():
     row = RowSnapshot("r", "r", "shop-wt-fix", task.folder, "claude", "starting")
     names = labels.get_display_names_by_key(Fleet(rows={"r": row}, planned_tasks={task.id: task}))
     assert names == {"row:r": "shop/fix", "task:1": "shop/fix (task)"}
+
+
+@pytest.mark.parametrize(
+    ("agent", "settings", "alias", "argv", "expected"),
+    [
+        ("claude", {}, (), (), True),
+        ("claude", {}, ("--dangerously-skip-permissions",), (), False),
+        ("claude", {}, ("--dangerously-skip-permissions",), ("--permission-mode", "plan"), True),
+        ("claude", {"settings.json": '{"permissions": {"defaultMode": "bypassPermissions"}}'}, (), (), False),
+        ("codex", {}, (), ("-a", "never"), True),
+        ("codex", {}, (), ("--yolo",), False),
+        ("codex", {"config.toml": 'sandbox_mode = "danger-full-access"'}, (), (), False),
+        ("codex", {"config.toml": 'sandbox_mode = "danger-full-access"'}, (), ("-s", "read-only"), True),
+        ("gemini", {}, (), (), True),
+        ("gemini", {}, ("--yolo",), (), False),
+        ("pi", {}, (), (), None),
+    ],
+)
+def test_whether_an_agent_is_guarded_comes_from_its_arguments_alias_and_settings(
+    tmp_path, agent, settings, alias, argv, expected
+):
+    for name, text in settings.items():
+        (tmp_path / name).write_text(text)
+    call = AgentCall({"CLAUDE_CONFIG_DIR": str(tmp_path), "CODEX_HOME": str(tmp_path)}, arguments=alias)
+    assert usual_way.is_guarded(catalog.get_agent_definition(agent), call, argv, "/r") is expected

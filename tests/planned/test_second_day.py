@@ -10,7 +10,7 @@ import pytest
 
 from sot_tui.engine.client import PlanTasks
 from sot_tui.fleet.planned.task_list import TaskList
-from sot_tui.fleet.planned.values import RESEMBLES
+from sot_tui.fleet.planned.warnings.lists import RESEMBLES
 from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.verbs.shared.planned.plan_text import print_plan
@@ -70,7 +70,7 @@ async def test_command_folds_earlier_lines_only_for_a_user_whom_it_asks(plan, ca
 async def test_plan_warns_of_an_edited_line(plan, text, lines):
     await plan(tasks=(), source=TaskList(FIRST_LIST))
     shown = await plan(tasks=(), source=TaskList(text), preview=True)
-    assert [warning.line for warning in shown.warnings if warning.topic == RESEMBLES] == lines
+    assert [warning.line for warning in shown.warnings if RESEMBLES.covers(warning)] == lines
 
 
 @pytest.mark.usefixtures("shop")

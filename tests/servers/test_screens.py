@@ -63,6 +63,22 @@ def test_plan_asks_for_the_folder_the_secrets_and_the_commands_and_then_runs_on_
 
 
 @pytest.mark.guard
+def test_plan_offers_the_projects_stricter_settings_to_a_server_that_has_its_own(pair, window):
+    pair.send_project()
+    lax = {"check": "true", "setup": "touch installed"}
+    assert pair.atlas.run_engine_command("save_project_settings", folder=str(pair.copy), answer=lax)["good"]
+    open_plan(pair, window)
+    window.press("@")
+    reply(window, "Also send these secrets to atlas?", "y")
+    window.wait_for_text("The check on atlas differs")
+    reply(window, "use yours there", "s")
+    reply(window, "Yours replaces `true`", "y")
+    window.wait_for_text("atlas: Plan 2 tasks in shop?")
+    window.wait_for_text_gone("differs")
+    assert git(pair.copy, "config", "sot-tui.check") == git(pair.project, "config", "sot-tui.check")
+
+
+@pytest.mark.guard
 def test_plan_cannot_start_here_while_the_server_is_being_asked(pair, window):
     open_plan(pair, window)
     gate = pair.atlas.folder / "open"

@@ -164,7 +164,7 @@ async def _read_usual_way(
     from sot_tui.engine.planned import usual_way  # noqa: PLC0415  (as above)
 
     usual_agents = {key: key for key in shells}
-    if proposal and proposal.agent == command.agent:
+    if proposal and command.agent == (proposal.agent or catalog.DEFAULT.key):
         usual = await context.in_thread(usual_way.find_usual_agent, context.home, context.environ, project)
         usual_agents[command.agent] = usual
         if usual not in shells:

@@ -267,14 +267,14 @@ class _MergeCommand:
         with self._output_forwarder:
             results = self._carry_out(merges, {request.fingerprint for request in requests})
         outcomes = list(zip(merges, results, strict=True))
-        # The tasks of one pull request all have the same message, which is printed once.
-        request_messages = dict.fromkeys(result.message for result in results if result.request_branch)
-        for message in request_messages:
+        # The tasks of one pull request, or of one offer, all have the same message, which is printed once.
+        shared = [result for result in results if result.request_branch or result.is_offered]
+        for message in dict.fromkeys(result.message for result in shared):
             print_result(sanitize_line(message))
         name_branch = name_branches or len(agents) > 1
         codes = [planning_code]
         for merge, result in outcomes:
-            if not result.request_branch:
+            if result not in shared:
                 codes.append(self._report_result(merge, result, name_branch=name_branch))
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])

@@ -163,9 +163,14 @@ def _list_facts(merges: Sequence[PlannedMerge], role: FactRole) -> dict[tuple[st
 
 
 def _list_exceptions(merges: Sequence[PlannedMerge]) -> list[tuple[str, str]]:
+    warnings = {merge.warning for merge in merges}
     lines = [("Warning", f"{merge.plan.source.branch}: {merge.warning}") for merge in merges if merge.warning]
+    if lines[1:] and len(warnings) == 1:
+        lines = [("Warning", f"Each task: {merges[0].warning}")]
     facts = _list_facts(merges, FactRole.WARNING) | _list_facts(merges, FactRole.NOTABLE)
-    for (label, text), branches in facts.items():
+    labels = [label for label, _ in facts]
+    for label, text in sorted(facts, key=lambda fact: labels.index(fact[0])):
+        branches = facts[label, text]
         is_true_of_all = len(branches) == len(merges) > 1
         subject = "" if is_true_of_all else f"{join_names_with_limit(branches, 3)}: "
         # In a task's own plan, the reason stands below the line that says what is kept.

@@ -18,7 +18,7 @@ WEAKER = WarningKind("weaker")
 KINDS = (OTHER_SETTINGS, WEAKER)
 
 RAN_WITHOUT_SANDBOX = "It ran without your usual sandbox"
-RAN_WITHOUT_ASKING = "It may have run commands without asking, which your usual agent does not"
+RAN_WITHOUT_ASKING = "It may have run commands without asking, unlike your usual mode"
 """What a task's landing repeats."""
 
 
@@ -69,6 +69,6 @@ def warn_of_lost_sandbox(agent: str) -> PlanWarning:
 
 def warn_of_unguarded_mode(agent: str, usual_agent: str, *, is_known: bool) -> PlanWarning:
     runs = "would run" if is_known else "may run"
-    usual = "it does on your machine" if agent == usual_agent else f"{name_agent(usual_agent)} does"
-    problem = f"{name_agent(agent)} {runs} any command without asking, which is not what {usual}"
+    usual = "on your own machine" if agent == usual_agent else f"{name_agent(usual_agent)}, your usual agent"
+    problem = f"{name_agent(agent)} {runs} any command without asking, unlike {usual}"
     return PlanWarning(WEAKER.topic, problem, "Choose another mode or agent, unless you want that", agent=agent)
