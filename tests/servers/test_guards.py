@@ -125,7 +125,9 @@ def test_project_that_was_never_set_up_is_asked_about_once_for_both_machines(pai
 
 
 def test_server_of_release_0_7_takes_the_list_and_its_guards_are_called_unknown(pair, tmp_path):
-    pair.atlas.stop()
+    (daemon,) = pair.atlas.started_daemons
+    daemon.terminate()
+    daemon.wait()
     commands = install("d538620", tmp_path)
     pair.atlas.set_login(PATH=f"{commands}:{pair.atlas.home}/.local/bin:{SYSTEM_PATH}")
     (pair.atlas.home / ".profile").write_text(f"PATH={commands}:{pair.atlas.home}/.local/bin:{SYSTEM_PATH}\n")
