@@ -12,7 +12,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.servers import arrival, moving, outcomes, sending
+from sot_tui.servers import arrival, gone_branches, moving, outcomes, sending
 from sot_tui.servers.values import INCOMING_REFS, Arrival, SurveyQuestion
 from sot_tui.work import git
 from sot_tui.work.merges import locking, plan as plans, records, target as targets
@@ -21,13 +21,20 @@ if TYPE_CHECKING:
     from sot_tui.base.git.offers import Offer
     from sot_tui.servers.connection import Server
     from sot_tui.servers.links import Link
+    from sot_tui.servers.values import Survey
     from sot_tui.work.merges.context import MergeContext
+
+_LAND_AGAIN = "To land on an existing branch, withdraw this landing, and merge again with that branch as the target"
 
 
 class FetchedOffer:
-    """The offer that a copy has now, with its commits fetched. `into` is a new branch, in place of its target."""
+    """The offer that a copy has now, with its commits fetched. `into` is a new branch, in place of its target.
+
+    If the target was deleted here, `into` may also be a branch that is where the target was.
+    """
 
     def __init__(self, context: MergeContext, server: Server, link: Link, into: str = "") -> None:
+        link = sending.require_link(link.project, link.machine)  # a branch may have been sent since it was read
         self._context = context
         self._server = server
         self._link = link
@@ -36,38 +43,47 @@ class FetchedOffer:
         if self._survey.offer is None:
             raise RefusedError(f"{server.name} has nothing to fetch for {os.path.basename(link.project)}")
         self._offer: Offer = self._survey.offer
-        self._target = sending.find_sent_branch(link, self._offer.target)
-        self._new_branch = "" if into == self._target.name else into
-        if self._new_branch and not _is_branch_name(link.project, into):
+        self._target = gone_branches.find_sent_branch(link, self._offer.target)
+        if into and not _is_branch_name(link.project, into):
             raise RefusedError(f"{into} cannot be the name of a branch")
-        self._branch = self._new_branch or self._target.name
+        self._branch = into or self._target.present_name or ""
+        """Empty until the user names one in place of a deleted target."""
+        self._is_new_branch = self._branch != self._target.present_name
+        if self._target.present_name is None and plans.read_branch_tip(link.project, into) == self._offer.old:
+            self._is_new_branch = False
 
     def describe(self) -> Arrival:
         """Fetch the offer, and say what landing it would do. One that has landed or cannot land any more is ended."""
         offer = self._offer
+        target = self._target
         if holder := self._find_branch_with_offer():
             message = f"{holder} has the work from {self._server.name} already{self._tell_server(holder)}"
             return Arrival(message, (), offer.new, has_landed=True)
-        # A new branch needs no second landing, as long as the commit that it starts from is ours.
-        is_still_good = bool(self._new_branch) and git.is_known_ancestor(self._project, offer.old, self._target.commit)
-        if self._target.commit != offer.old and not is_still_good:
-            sending.send_branch(self._server, self._link, self._target)
-            message = f"{self._target.name} has moved since, so the tasks must land again"
+        if not self._branch:
+            return Arrival(f"Land the work from {self._server.name}", (), offer.new, self._explain_deleted_target())
+        if not self._starts_from_our_commit():
+            if target.commit is None:
+                raise RefusedError(f"{target.name} was deleted here, and its last commit is not known. {_LAND_AGAIN}")
+            self._send_target(target.commit)
+            message = f"{target.present_name or target.name} has moved since, so the tasks must land again"
             return Arrival(message, (), offer.new, is_outdated=True)
-        if sending.send_branch(self._server, self._link, self._target._replace(commit=offer.old)).offer != offer:
+        if self._send_target(offer.old).offer != offer:
             raise RefusedError("That landing is withdrawn, since one of its tasks was rejected or landed anew")
         self._server.fetch_offer(self._project, self._link.copy, offer.new, offer.old)
         self._require_fetched()
         state = self._inspect_checkout()
-        kind = "the new branch " if self._new_branch else ""
+        kind = "the new branch " if self._is_new_branch else ""
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
-        return Arrival(title, arrival.list_facts(self._project, offer, state), offer.new, state.blocker)
+        facts = arrival.list_facts(self._project, offer, state)
+        return Arrival(title, (*self._describe_start(), *facts), offer.new, state.blocker)
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""
         offer = self._offer
         if offer.new != shown_commit:
             raise RefusedError(f"{self._server.name} offers other work now")
+        if not self._branch:
+            raise RefusedError(self._explain_deleted_target())
         self._require_fetched()
         common = git.find_common_git_folder(self._project)
         with locking.lock_repository(self._context, common, self._project):
@@ -81,13 +97,35 @@ class FetchedOffer:
         records.log_merge_event(self._context, self._project, text, succeeded=True)
         return message + self._tell_server(self._branch)
 
+    def _explain_deleted_target(self) -> str:
+        return (
+            f"{self._target.name} was deleted here. Put the work on a new branch, "
+            "or withdraw this landing and merge into another branch"
+        )
+
+    def _starts_from_our_commit(self) -> bool:
+        """A new branch needs no second landing after the target has moved on. It starts from the earlier commit."""
+        commit = self._target.commit
+        if commit is None:
+            return False
+        if self._is_new_branch:
+            return git.is_known_ancestor(self._project, self._offer.old, commit)
+        return commit == self._offer.old
+
+    def _send_target(self, commit: str) -> Survey:
+        branch = sending.ProjectBranch(self._project, self._target.name, commit)
+        return sending.send_branch(self._server, self._link, branch)
+
+    def _describe_start(self) -> tuple[tuple[str, str], ...]:
+        if self._target.present_name or not self._is_new_branch:
+            return ()
+        return (("Starts", gone_branches.describe_start(self._project, self._target, self._offer.old)),)
+
     def _find_branch_with_offer(self) -> str | None:
         """Return the branch on which the offer has landed here, if it has."""
         merges = records.read_merge_records(self._context.home, git.find_common_git_folder(self._project))
-        chosen = (
-            merge.target for merge in merges if (merge.machine, merge.new) == (self._server.name, self._offer.new)
-        )
-        for branch in dict.fromkeys((self._target.name, *chosen)):
+        chosen = (merge.target for merge in merges if merge.machine and merge.new == self._offer.new)
+        for branch in filter(None, dict.fromkeys((self._target.present_name, *chosen))):
             if git.is_known_ancestor(self._project, self._offer.new, f"refs/heads/{branch}"):
                 return branch
         return None
@@ -99,18 +137,22 @@ class FetchedOffer:
             raise RefusedError(f"What {self._server.name} sent is not built on your {self._target.name}")
 
     def _inspect_checkout(self) -> targets.TargetCheckout:
-        is_new = bool(self._new_branch)
+        is_taken = self._is_new_branch and plans.read_branch_tip(self._project, self._branch)
+        if is_taken:
+            return targets.TargetCheckout(blocker=f"There is a branch {self._branch} already. {_LAND_AGAIN}")
+        if reason := gone_branches.explain_revived_commits(self._link, self._offer, self._survey.open_targets):
+            return targets.TargetCheckout(blocker=reason)
+        is_new = self._is_new_branch
         return moving.inspect_checkout(self._context, self._project, self._branch, self._offer, is_new=is_new)
 
     def _move_branch(self, common: str) -> None:
         offer = self._offer
         context = self._context
         name = self._server.name
-        is_current = plans.read_branch_tip(self._project, self._target.name) == offer.old
-        if not (
-            is_current or (self._new_branch and git.is_known_ancestor(self._project, offer.old, self._target.commit))
-        ):
-            raise RefusedError(f"{self._target.name} has moved meanwhile, so nothing has landed")
+        has_moved = not self._is_new_branch and plans.read_branch_tip(self._project, self._branch) != offer.old
+        if has_moved or not self._starts_from_our_commit():
+            moved = self._target.present_name or self._branch
+            raise RefusedError(f"{moved} has moved meanwhile, so nothing has landed")
         state = self._inspect_checkout()
         if state.interrupted and not state.blocker:
             moving.undo_interrupted_move(state.folder)
@@ -131,7 +173,7 @@ class FetchedOffer:
             machine=name,
         )
         records.add_merge_records(context.home, common, [record])
-        moving.move_branch(self._project, record, state.folder, is_new=bool(self._new_branch))
+        moving.move_branch(self._project, record, state.folder, is_new=self._is_new_branch)
 
     def _tell_server(self, branch: str) -> str:
         """Have the server clean up. Return what to add to the message if that fails."""

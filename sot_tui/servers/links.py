@@ -1,20 +1,27 @@
 """At home: which project has a copy in which folder of which machine, in `tui/servers.json`.
 
 Only this file says where a server's work may land. Nothing that a server sends can name a project here.
+A link outlasts `machine remove`, so that its work can be fetched if the machine is added again, under any name.
 """
 
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping  # noqa: TC003  (decoding uses it)
+from types import MappingProxyType
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.wire.machines import stored
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable
+
+    from sot_tui.wire.machines.stored import RemoteMachine
 
 
 class Link(NamedTuple):
@@ -27,16 +34,42 @@ class Link(NamedTuple):
     branches: tuple[str, ...] = ()
     """Those that the user has sent. A server that names any other must neither get it nor land on it."""
     has_offered_secrets: bool = False
+    commits: Mapping[str, str] = MappingProxyType({})
+    """Where each branch was when it was last sent. Git forgets that once the branch is deleted."""
+    ssh_target: str = ""
+    """The machine's ssh destination, by which it is recognised under another name."""
+    owner: str = ""
+    """A digest of whose copy it first said it was. That stays the same if the project or this machine is renamed."""
 
 
 def _open_file(environ: Mapping[str, str]) -> JsonFile:
     return JsonFile(Disk(), f"{paths.tui_state_folder(environ)}/servers.json")
 
 
-def read_links(environ: Mapping[str, str]) -> tuple[Link, ...]:
-    """Raises UnreadableError."""
+def _read_stored_links(environ: Mapping[str, str]) -> tuple[Link, ...]:
     advice = "delete it, and choose the machine in a plan again"
     return _open_file(environ).read_or_default_only_if_missing(stored_as(tuple[Link, ...], "links"), (), advice)
+
+
+def _list_machines(environ: Mapping[str, str]) -> tuple[RemoteMachine, ...]:
+    return stored.list_machines(get_current_comm_home(), environ)
+
+
+def _follow_rename(environ: Mapping[str, str], link: Link) -> Link:
+    names = [machine.name for machine in _list_machines(environ) if machine.target == link.ssh_target]
+    return link._replace(machine=names[0]) if names else link
+
+
+def read_links(environ: Mapping[str, str]) -> tuple[Link, ...]:
+    """Return the links, oldest first, with the names that their machines have now. Raises UnreadableError."""
+    return tuple(_follow_rename(environ, link) for link in _read_stored_links(environ))
+
+
+def find_present_machine(environ: Mapping[str, str], name: str) -> RemoteMachine | None:
+    """Return the machine that a record calls `name`, or None if the user has removed it. Raises UnreadableError."""
+    link = next((link for link in _read_stored_links(environ) if link.machine == name), None)
+    present_name = _follow_rename(environ, link).machine if link else name
+    return next((machine for machine in _list_machines(environ) if machine.name == present_name), None)
 
 
 def find_link_of_project(environ: Mapping[str, str], project: str, machine: str) -> Link | None:
@@ -47,20 +80,40 @@ def find_link_of_copy(environ: Mapping[str, str], machine: str, folder: str) -> 
     """Return the link of the copy that a server's folder belongs to. That may be one of its worktrees."""
     _, main_folder = paths.split_worktree_path(folder)
     inside = f"{main_folder or folder}/"
-    on_machine = (link for link in read_links(environ) if link.machine == machine)
+    on_machine = (link for link in reversed(read_links(environ)) if link.machine == machine)
     return next((link for link in on_machine if inside.startswith(f"{link.copy}/")), None)
 
 
 def save_link(environ: Mapping[str, str], new: Link) -> None:
     """Raises UnreadableError or OSError."""
+    _change_links(environ, lambda links: [*(old for old in links if not _is_replaced(environ, old, new)), new])
+
+
+def _is_replaced(environ: Mapping[str, str], old: Link, new: Link) -> bool:
+    if _follow_rename(environ, old).machine != new.machine:
+        return False
+    # Another project's link to that folder stays if it has an owner, from which it learns that its copy is lost.
+    return old.project == new.project or (old.copy == new.copy and not old.owner)
+
+
+def update_link(environ: Mapping[str, str], link: Link, change: Callable[[Link], Link | None]) -> None:
+    """Change a link as it is stored now, or delete it if `change` returns None. Raises UnreadableError or OSError."""
+
+    def apply(old: Link) -> Link | None:
+        present = _follow_rename(environ, old)
+        is_same = (present.project, present.machine, present.copy) == (link.project, link.machine, link.copy)
+        return change(present) if is_same else old
+
+    _change_links(environ, lambda links: list(filter(None, map(apply, links))))
+
+
+def _change_links(environ: Mapping[str, str], change: Callable[[list[Link]], list[Link]]) -> None:
     file = _open_file(environ)
     with file.hold_lock():
-        kept = [
-            link
-            for link in read_links(environ)
-            if link.machine != new.machine or (link.project != new.project and link.copy != new.copy)
-        ]
-        file.write_or_raise_user_error({"links": encode_value([*kept, new])})
+        before = list(_read_stored_links(environ))
+        after = change(before)
+        if after != before:
+            file.write_or_raise_user_error({"links": encode_value(after)})
 
 
 def find_own_folder(environ: Mapping[str, str], machine: str, folder: str) -> str | None:

@@ -1,16 +1,20 @@
 """At home: records what has become of a server's tasks, so that no later plan repeats their lines.
 
-A task counts as landed only if a branch here has its result. Raises SotError or OSError.
+A task counts as landed only if a branch here has its result. An open one holds its line only while its machine is
+one of the user's. Raises SotError or OSError.
 """
 
 from __future__ import annotations
 
+import os
 import time
 
+from sot_tui.base.errors import SotError
 from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line, short_hash
 from sot_tui.fleet.planned.values import TITLE_CHARS
+from sot_tui.servers import links
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -51,11 +55,8 @@ def record_server_tasks(link: Link, tasks: Iterable[ServerTask]) -> None:
                 changed.append(record)
             elif task.result and git.is_known_ancestor(link.project, task.result, f"refs/heads/{task.target}"):
                 changed.append(record._replace(target=task.target.lstrip("-"), commit=task.result, result=task.result))
-        cancelled = [
-            record
-            for record in editor.records
-            if record.machine == link.machine and record.outcome is Outcome.OPEN and record.id not in listed
-        ]
+        unlisted = [record for record in _select_open_tasks(editor.records) if record.id not in listed]
+        cancelled = [record for record in unlisted if find_server_of_task(record) == link.machine]
         editor.save(*changed, deleted=cancelled)
 
 
@@ -68,9 +69,28 @@ def record_landed_tasks(link: Link, tasks: Iterable[ServerTask], branch: str, co
         )
 
 
+def _select_open_tasks(records: Iterable[TaskRecord]) -> list[TaskRecord]:
+    return [record for record in records if record.machine and record.outcome is Outcome.OPEN]
+
+
+def list_open_tasks(common: str) -> list[TaskRecord]:
+    """List the tasks that were last seen open on a server, also on one that has been removed."""
+    return _select_open_tasks(read_task_records(common))
+
+
+def find_server_of_task(record: TaskRecord) -> str | None:
+    """Return the present name of the server on which a task ran. None if it ran here, or the server was removed."""
+    if not record.machine:
+        return None
+    try:
+        machine = links.find_present_machine(os.environ, record.machine)
+    except SotError:  # it is not known to be removed
+        return record.machine
+    return machine.name if machine else None
+
+
 def list_servers_with_open_tasks(common: str) -> list[str]:
-    records = read_task_records(common)
-    return sorted({record.machine for record in records if record.machine and record.outcome is Outcome.OPEN})
+    return sorted(set(filter(None, map(find_server_of_task, list_open_tasks(common)))))
 
 
 def record_undone_tasks(common: str, commit: str) -> None:

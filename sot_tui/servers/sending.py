@@ -7,7 +7,7 @@ import os
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.plurals import pluralize
-from sot_tui.servers import links, outcomes, settings
+from sot_tui.servers import gone_branches, links, lost_copies, outcomes, settings
 from sot_tui.servers.values import BranchUpdate, SurveyQuestion, name_branch_for_own_work
 from sot_tui.work import git
 from sot_tui.work.merges import plan as plans, undo
@@ -45,24 +45,20 @@ def find_branch(folder: str, name: str = "") -> ProjectBranch:
     commit = plans.read_branch_tip(folder, name)
     if not commit:
         what = f"{name} is no local branch with a commit" if name else "the project is on no branch"
-        raise RefusedError(f"{what}, so the work of another machine could not land on it")
+        way_on = "" if name else ". Switch to one, or create one with `git switch -c NAME`"
+        raise RefusedError(f"{what}, so the work of another machine could not land on it{way_on}")
     return ProjectBranch(os.path.realpath(repo.main.path), name, commit)
 
 
 def require_link(folder: str, machine: str) -> Link:
     """Return the link of the project that `folder` is in."""
+    lost_copies.require_project_folder(folder)
     project = os.path.realpath(plans.find_repository(folder).main.path)
     link = links.find_link_of_project(os.environ, project, machine)
     if link is None:
+        lost_copies.refuse_if_project_has_moved(project, machine)
         raise RefusedError(f"{os.path.basename(project)} has not been sent to {machine}")
     return link
-
-
-def find_sent_branch(link: Link, name: str) -> ProjectBranch:
-    """Like `find_branch`, for a name that the server has given."""
-    if name not in link.branches:
-        raise RefusedError(f"{link.machine} names the branch {name}, which you have not sent there")
-    return find_branch(link.project, name)
 
 
 def find_divergence(machine: str, branch: ProjectBranch, survey: Survey) -> DivergedError | None:
@@ -80,9 +76,13 @@ def find_divergence(machine: str, branch: ProjectBranch, survey: Survey) -> Dive
 def survey_copy(server: Server, link: Link, question: SurveyQuestion) -> Survey:
     """Ask about the project's copy, and record what has become of its tasks."""
     survey = server.survey(question)
-    if survey.home is None:
-        raise RefusedError(f"{link.copy} on {server.name} is no longer this project's copy; a new plan creates one")
+    if lost_copies.notice_loss(server, link, survey):
+        raise RefusedError(
+            f"{link.copy} on {server.name} is no longer this project's copy. "
+            "Its open lines can be planned again, here or on a new copy"
+        )
     outcomes.record_server_tasks(link, survey.tasks)
+    lost_copies.remember_copy(link, survey)
     return survey
 
 
@@ -91,16 +91,13 @@ def send_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_w
 
     The server then also cleans up after an offer that the branch holds, and takes back what was undone here.
     """
-    question = SurveyQuestion(link.copy, branch.name)
-    before = survey_copy(server, link, question)
-    divergence = find_divergence(server.name, branch, before)
-    if divergence and not sets_own_work_aside:
-        raise divergence
-    stored = require_link(link.project, link.machine)
-    if branch.name not in stored.branches:
-        links.save_link(os.environ, stored._replace(branches=(*stored.branches, branch.name)))
-    if before.tip != branch.commit:
-        server.push(link.project, link.copy, branch.commit)
+
+    def add_branch(stored: Link) -> Link:
+        branches = tuple(dict.fromkeys((*stored.branches, branch.name)))
+        return stored._replace(branches=branches, commits={**stored.commits, branch.name: branch.commit})
+
+    before = _survey_branch(server, link, branch, sets_own_work_aside=sets_own_work_aside)
+    links.update_link(os.environ, link, add_branch)
     update = BranchUpdate(
         link.copy,
         branch.name,
@@ -109,19 +106,54 @@ def send_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_w
         _list_undone(branch),
         sets_own_work_aside,
     )
+    _update_branch(server, link, update, before)
+    return survey_copy(server, link, SurveyQuestion(link.copy, branch.name))
+
+
+def _survey_branch(server: Server, link: Link, branch: ProjectBranch, *, sets_own_work_aside: bool) -> Survey:
+    survey = survey_copy(server, link, SurveyQuestion(link.copy, branch.name))
+    divergence = find_divergence(server.name, branch, survey)
+    if divergence and not sets_own_work_aside:
+        raise divergence
+    return survey
+
+
+def _update_branch(server: Server, link: Link, update: BranchUpdate, before: Survey) -> None:
+    if before.tip != update.commit:
+        server.push(link.project, link.copy, update.commit)
     server.run("receive_branch", update=update)
-    return survey_copy(server, link, question)
 
 
 def send_targets(server: Server, link: Link, name: str = "", *, sets_own_work_aside: bool = False) -> None:
     """Send the branch `name`, or else those of the sent branches on which the copy's open tasks will land."""
-    is_new = name and not plans.read_branch_tip(link.project, name)
-    if is_new and not server.survey(SurveyQuestion(link.copy, name)).commits:
+    survey = survey_copy(server, link, SurveyQuestion(link.copy, name))
+    if name and plans.read_branch_tip(link.project, name):
+        target = find_branch(link.project, name)
+        send_branch(server, link, target, sets_own_work_aside=sets_own_work_aside)
+        for base in survey.open_targets:
+            if base != name and not gone_branches.is_sent_and_present(link, base):
+                _replace_base(server, link, target._replace(name=base), sets_own_work_aside=sets_own_work_aside)
+        return
+    if name and not survey.commits:
         raise RefusedError(f"There is no branch {name}. You can put the work on a new one once it has arrived here")
-    names = [name] if name else survey_copy(server, link, SurveyQuestion(link.copy)).open_targets
-    for target in names:
-        if (name or target in link.branches) and plans.read_branch_tip(link.project, target):
-            send_branch(server, link, find_branch(link.project, target), sets_own_work_aside=sets_own_work_aside)
+    for wanted in [name] if name else survey.open_targets:
+        commit = gone_branches.find_sent_branch(link, wanted).commit if wanted in link.branches else None
+        if commit:
+            branch = ProjectBranch(link.project, wanted, commit)
+            send_branch(server, link, branch, sets_own_work_aside=sets_own_work_aside)
+
+
+def _replace_base(server: Server, link: Link, base: ProjectBranch, *, sets_own_work_aside: bool) -> None:
+    """Set the copy's branch for a base that is gone here to the commit of the new target, unless that contains it.
+
+    To the server the base was rewritten, so it leaves out of a landing the commits that the target lacks.
+    The link keeps the commit that the base really had, so a later landing on a new branch can still start from there.
+    """
+    before = _survey_branch(server, link, base, sets_own_work_aside=sets_own_work_aside)
+    if before.tip and not git.is_known_ancestor(link.project, before.tip, base.commit):
+        sent_settings = settings.list_settings(link.project)
+        update = BranchUpdate(link.copy, base.name, base.commit, sent_settings, sets_own_work_aside=sets_own_work_aside)
+        _update_branch(server, link, update, before)
 
 
 def _list_undone(branch: ProjectBranch) -> tuple[str, ...]:

@@ -23,6 +23,10 @@ class SentProject(ResultWithErrorField):
     folder: str | None = None
     """None if the server's folder is no copy of a project here."""
     error: str = ""
+    branches: tuple[str, ...] = ()
+    """The project's branches here, on which the work could land."""
+    deleted_branches: tuple[str, ...] = ()
+    """The branches that were sent, and have been deleted here since."""
 
 
 @frozen

@@ -16,6 +16,7 @@ from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.fleet.planned.values import HISTORY, RESEMBLES, PlanWarning
+from sot_tui.servers.outcomes import find_server_of_task
 from sot_tui.work.outcomes import judging, lost_folders
 from sot_tui.work.outcomes.judging import Whereabouts
 
@@ -62,7 +63,10 @@ class EarlierTasks:
 
     def _list_records(self, key: str) -> Sequence[TaskRecord]:
         records = self._records.list_with_key(key) if self._records else ()
-        return [record for record in records if record.machine != self._server or record.outcome is Outcome.LANDED]
+        return [record for record in records if not self._is_left_to_server(record)]
+
+    def _is_left_to_server(self, record: TaskRecord) -> bool:
+        return record.outcome is not Outcome.LANDED and find_server_of_task(record) == self._server
 
     def find(self, key: str) -> EarlierTask | None:
         """Return what became of the task with this fingerprint, or None if it may be planned.
@@ -137,13 +141,17 @@ class EarlierTasks:
         if record.outcome is Outcome.OPEN:
             with suppress(SotError, OSError):  # without evidence of a merge, it is still open
                 record = judging.judge_task(records, record)
-        name = sanitize_line(f"{self._project_name}/{record.name}" + (f"@{record.machine}" if record.machine else ""))
+        server = find_server_of_task(record)
+        machine = server or record.machine
+        name = sanitize_line(f"{self._project_name}/{record.name}" + (f"@{machine}" if machine else ""))
         if record.outcome in {Outcome.LANDED, Outcome.NO_CHANGE}:
             return EarlierTask("merged", name)
         if record.outcome not in {Outcome.OPEN, Outcome.REJECTED}:
             return None
         if record.machine:  # no task here can wait for it
-            return EarlierTask("rejected" if record.outcome is Outcome.REJECTED else "started", name)
+            if record.outcome is Outcome.REJECTED:
+                return EarlierTask("rejected", name)
+            return EarlierTask("started", name) if server else None
         whereabouts = judging.locate_worktree(records, record)
         is_original = whereabouts is Whereabouts.IN_ORIGINAL  # no task of a copy may wait for the original's
         if record.outcome is Outcome.REJECTED:  # its folder holds its followers, whether or not that is still there

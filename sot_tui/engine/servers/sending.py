@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError
@@ -21,19 +22,29 @@ from sot_tui.engine.commands import command_handler
 from sot_tui.engine.servers.launcher import run_in_worker
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sot_tui.engine.commands import CommandContext
 
 
 @command_handler(FindSentProject, rescan=False)
 async def _find_sent_project(context: CommandContext, command: FindSentProject) -> SentProject:
-    from sot_tui.servers import links  # noqa: PLC0415  (most users have no other machine)
-
     try:
-        return SentProject(
-            await context.in_thread(links.find_own_folder, context.environ, command.machine, command.folder)
-        )
+        return await context.in_thread(_describe_sent_project, context.environ, command)
     except SotError as error:
         raise RefusedError(error.message) from error
+
+
+def _describe_sent_project(environ: Mapping[str, str], command: FindSentProject) -> SentProject:
+    from sot_tui.servers import gone_branches, links  # noqa: PLC0415  (most users have no other machine)
+
+    folder = links.find_own_folder(environ, command.machine, command.folder)
+    if link := links.find_link_of_copy(environ, command.machine, command.folder):
+        with suppress(SotError, OSError):  # the next step says what is wrong with the project
+            branches = gone_branches.list_possible_targets(link.project)
+            deleted = tuple(branch.name for branch in gone_branches.list_deleted_branches(link))
+            return SentProject(folder, branches=branches, deleted_branches=deleted)
+    return SentProject(folder)
 
 
 async def _talk_to_server(context: CommandContext, command: Any) -> Any:

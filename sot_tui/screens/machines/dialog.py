@@ -22,6 +22,7 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 from sot_tui.wire.machines import adding, stored
+from sot_tui.wire.machines.removal import REMOVAL_FACTS
 from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
 
 if TYPE_CHECKING:
@@ -141,9 +142,8 @@ class MachinesDialog(Dialog[str]):
     async def action_remove(self) -> None:
         name = self._selected_machine_name
         connections = self._connections
-        facts = (("Here", "Its agents leave the list."), ("There", "Nothing changes: its agents keep running."))
         if await self.push_screen_and_await_result(
-            ConfirmDialog(self.machine_state, f"Remove {name}?", facts, "Remove")
+            ConfirmDialog(self.machine_state, f"Remove {name}?", REMOVAL_FACTS, "Remove")
         ):
             try:
                 await asyncio.to_thread(stored.remove_machine, connections.home, connections.environ, name)

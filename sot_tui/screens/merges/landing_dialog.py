@@ -161,8 +161,11 @@ class LandingDialog(YesNoDialog[bool]):
                 self._into = branch
                 self.action_reload()
 
-        branches = dict.fromkeys(branch for preview in self._proposal.previews for branch in preview.branches)
+        branches = dict.fromkeys(self._list_targets())
         self.app.push_screen(TargetBranchPicker(self.machine_state, list(branches)), replan_for_chosen_branch)
+
+    def _list_targets(self) -> list[str]:
+        return [branch for preview in self._proposal.previews for branch in preview.branches]
 
     def action_up(self) -> None:
         self.focus_previous()

@@ -17,12 +17,13 @@ from textual import work
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.offers import find_offer_of_project
 from sot_tui.engine.client import (
+    FindSentProject,
     MergeOutputTail,
     MergePreview,
     PlanMergeUndo,
     PreviewMerges,
 )
-from sot_tui.screens.actions import key_label_for
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs import project
 from sot_tui.screens.merges import plan_buttons, plan_scope, plan_text
 from sot_tui.screens.merges.commit_dialog import CommitDialog
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
     from textual.app import App, ComposeResult
     from textual.content import Content
 
+    from sot_tui.engine.client import SentProject
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.screens.window_state import MachineState
 
@@ -89,8 +91,8 @@ class MergeDialog(LandingDialog):
         self._form = MergeForm(machine_state, self._proposal, self._handle_choice_changed, self._replan_for_choice)
         self._frame = MergePlanFrame(self._proposal, self._form)
         self._has_merge_to_undo = False
-        self._sent_projects: set[str] = set()
-        """The projects here whose copies on the server have these agents."""
+        self._sent_projects: dict[str, SentProject] = {}
+        """The projects here whose copies on the server have these agents, by their folders."""
 
     def compose(self) -> ComposeResult:
         yield self._frame
@@ -161,8 +163,7 @@ class MergeDialog(LandingDialog):
     async def _send_newest_commits(self) -> bool:
         """Bring a server's copies up to date with the projects here. If that fails, say why and return False."""
         server = self.machine_state
-        folders = {entry.agent.work_folder for entry in self._list_selected_entries()}
-        self._sent_projects = set(filter(None, [await sending.find_sent_project(server, folder) for folder in folders]))
+        self._sent_projects = await self._find_sent_projects()
         try:
             for root in self._sent_projects:
                 await sending.send_branches(self, root, server.name, self._into)
@@ -174,11 +175,34 @@ class MergeDialog(LandingDialog):
             return False
         return True
 
+    async def _find_sent_projects(self) -> dict[str, SentProject]:
+        server = self.machine_state.name
+        if not server or self.dashboard.only_machine:  # a window that shows only the server knows no project here
+            return {}
+        folders = {entry.agent.work_folder for entry in self._list_selected_entries()}
+        client = self.dashboard.local.client
+        projects = [await client.run_command(FindSentProject(server, folder)) for folder in folders]
+        return {sent.folder: sent for sent in projects if sent.folder}
+
+    def _list_targets(self) -> list[str]:
+        """A server knows only the branches that it was sent, so those of the project here come first."""
+        here = [branch for sent in self._sent_projects.values() for branch in sent.branches]
+        return [*here, *super()._list_targets()]
+
+    def _warn_of_deleted_target(self) -> str:
+        deleted = {branch for sent in self._sent_projects.values() for branch in sent.deleted_branches}
+        targets = (preview.shown.target for preview in self._proposal.previews if preview.shown)
+        target = next((target for target in targets if target in deleted), None)
+        if target is None:
+            return ""
+        key = key_label_for("target", KeyContext.MERGE)
+        return f"{target} was deleted here. Press {key} to choose another target, or go on to land on a new branch"
+
     def _describe_warning(self) -> str:
         lands_here = (
             "It is checked there, and lands here once you have seen what arrives" if self._sent_projects else ""
         )
-        return super()._describe_warning() or self.reason or lands_here
+        return super()._describe_warning() or self._warn_of_deleted_target() or self.reason or lands_here
 
     def _follow_offer(self, merge: MergeQueueEntry) -> None:
         open_fetch_dialog(self.app, self.machine_state, merge.repository)
@@ -277,6 +301,8 @@ class MergeDialog(LandingDialog):
                 return reason
             has_effect = proposal.hands_over or bool(proposal.build_merge_requests())
             return "" if has_effect else "There is nothing to merge"
+        if name == "target" and self._sent_projects:  # also after a target that could not be sent
+            return ""
         return super()._explain_why_plan_forbids(name)
 
     def should_show_key_hint(self, name: str) -> bool:

@@ -6,13 +6,15 @@ import os
 import sys
 
 from sot_tui.base import about, options, program
-from sot_tui.base.errors import ExitCode, RefusedError
+from sot_tui.base.errors import ExitCode, RefusedError, SotError
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.verbs.machines import listings, remote_agents
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_usage_error, write_stdout
 from sot_tui.wire import bridge, endpoints
 from sot_tui.wire.machines import adding, ssh, stored
+from sot_tui.wire.machines.removal import REMOVAL_FACTS
 from sot_tui.wire.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
 
 USAGE = """\
@@ -33,6 +35,7 @@ add starts the background service there, and offers to install this version of s
 serve is what other machines run here over ssh, and the forced command for a dedicated key (docs/guide/machines.md).
 """
 
+_MAX_FACT_CHARS = 1000
 _FORMS = {
     "add": (1, {"--name", "--install"}),
     "list": (0, {"--json"}),
@@ -61,10 +64,28 @@ def main(argv: list[str]) -> int:
         return _add_machine(
             home, operands[0], args.values_by_option_name.get("--name", ""), install=args.has_option("--install")
         )
-    removed = stored.remove_machine(home, os.environ, operands[0])
+    return _remove_machine(home, operands[0])
+
+
+def _remove_machine(home: CommHome, name: str) -> int:
+    machine = stored.find_machine(stored.list_machines(home, os.environ), name)
+    copies = _describe_copies(machine.name) if machine else []  # first, since a link finds its machine in the list
+    removed = stored.remove_machine(home, os.environ, name)
     ssh.close_shared_connection(home, os.environ, removed)
-    print_result(f"Removed {removed.name}. Its agents and its background service keep running")
+    print_result(f"Removed {removed.name}")
+    for label, text in (*REMOVAL_FACTS, *copies):
+        print_result(f"  {label:<10} {sanitize_line(text, _MAX_FACT_CHARS)}")
     return ExitCode.OK
+
+
+def _describe_copies(machine: str) -> list[tuple[str, str]]:
+    from sot_tui.servers import links  # noqa: PLC0415  (`machine serve` runs for every connection)
+
+    try:
+        on_machine = [link for link in links.read_links(os.environ) if link.machine == machine]
+    except SotError as error:
+        return [("Copies", f"Not known: {error.message}")]
+    return [("Copy", f"{link.copy}, of {link.project}") for link in on_machine]
 
 
 def _find_usage_error(action: str, operands: list[str], args: options.ParsedArgs) -> str | None:

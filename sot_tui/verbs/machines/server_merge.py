@@ -3,34 +3,34 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 
-from sot_tui.base import options, user_input
-from sot_tui.base.errors import ExitCode, RefusedError, SotError, describe_error
-from sot_tui.base.jsonline import get_str
+from sot_tui.base.errors import ExitCode, RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import identity
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.servers import links, sending
+from sot_tui.servers import gone_branches, sending
 from sot_tui.servers.fetching import FetchedOffer
 from sot_tui.servers.values import SurveyQuestion
-from sot_tui.verbs.machines import sent_projects
+from sot_tui.verbs.machines import copy_links, sent_projects
 from sot_tui.verbs.machines.arrived_work import confirm_arrival, undo_landing_of_server
 from sot_tui.verbs.machines.on_machine import run_on_remote_machine
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
 from sot_tui.verbs.worktree.merge_usage import SELECTING_OPTIONS
+from sot_tui.work.branches import refs
 from sot_tui.work.merges import plan as plans
 from sot_tui.work.merges.context import MergeContext
+from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
+    from sot_tui.base import options
     from sot_tui.base.git.offers import Offer
     from sot_tui.servers.connection import Server
     from sot_tui.servers.links import Link
+    from sot_tui.servers.values import Survey
     from sot_tui.wire.machines.stored import RemoteMachine
 
 _MAX_LANDINGS = 3
@@ -41,10 +41,11 @@ def merge_on_machine(
     machine: RemoteMachine, argv: list[str], args: options.ParsedArgs, merge_here: Callable[[list[str]], int]
 ) -> int:
     """Run `merge` with these valid arguments for a machine, and return the exit code. Raises SotError."""
-    if any(link.machine == machine.name for link in links.read_links(os.environ)):
+    if copy_links.may_have_copy(machine.name):
         try:
             with sent_projects.open_server(get_current_comm_home(), machine.name) as server:
-                if link := _find_link(server, args):
+                may_ask = _may_ask(args) and not args.has_option("--dry-run")
+                if link := copy_links.find_link(server, args.positionals, may_ask=may_ask):
                     return _ServerMerge(server, link, machine, argv, args).run(merge_here)
         except OSError as error:
             raise RefusedError(describe_error(error)) from error
@@ -57,14 +58,8 @@ def merge_on_machine(
     return code
 
 
-def _find_link(server: Server, args: options.ParsedArgs) -> Link | None:
-    """Return the link of the first named agent's project, or else of the current one. None if there is none."""
-    with suppress(SotError):  # the command itself then says what is wrong
-        if not args.positionals:
-            return sending.require_link(identity.get_working_folder(), server.name)
-        agent = server.engine.send_request("tui.agent", name=user_input.parse_handle(args.positionals[0]))
-        return links.find_link_of_copy(os.environ, server.name, get_str(agent, "folder"))
-    return None
+def _may_ask(args: options.ParsedArgs) -> bool:
+    return os.isatty(0) and not args.has_option("--yes")
 
 
 def _without_target(argv: list[str]) -> list[str]:
@@ -82,7 +77,7 @@ class _ServerMerge:
         self._link = link
         self._machine = machine
         self._args = args
-        self._may_ask = os.isatty(0) and not args.has_option("--yes")
+        self._may_ask = _may_ask(args)
         into = args.values_by_option_name.get("--into", "")
         is_local_branch = bool(into and plans.read_branch_tip(link.project, into))
         self._target = into if is_local_branch else ""
@@ -92,6 +87,8 @@ class _ServerMerge:
     def run(self, merge_here: Callable[[list[str]], int]) -> int:
         if self._args.has_option("--undo"):
             return self._undo(merge_here)
+        if not (self._target or self._new_branch):
+            self._refuse_if_deleted(self._survey().open_targets)
         if self._args.has_option("--dry-run"):
             print_stderr(f"note: a dry run sends no commit, so it builds on what {self._server.name} has")
             return self._run_there()
@@ -99,8 +96,11 @@ class _ServerMerge:
             sent_projects.send_targets(self._server, self._link, self._target, may_ask=self._may_ask)
             earlier = self._read_offer()
             code = self._run_there()
-            if self._read_offer() in (None, earlier):
+            offer = self._read_offer()
+            if offer is None or offer == earlier:
                 return code
+            if not self._new_branch:
+                self._refuse_if_deleted([offer.target])
             if self._fetch():
                 return code
         raise RefusedError("The branch here keeps moving, so nothing has landed. Try again")
@@ -108,8 +108,21 @@ class _ServerMerge:
     def _run_there(self) -> int:
         return run_on_remote_machine(self._machine, ["merge", *self._argv], self._link.copy)
 
+    def _survey(self) -> Survey:
+        return sending.survey_copy(self._server, self._link, SurveyQuestion(self._link.copy))
+
     def _read_offer(self) -> Offer | None:
-        return sending.survey_copy(self._server, self._link, SurveyQuestion(self._link.copy)).offer
+        return self._survey().offer
+
+    def _refuse_if_deleted(self, targets: Sequence[str]) -> None:
+        """Refuse if all of `targets` were deleted here. The server gets no other branch unless the user names it."""
+        deleted = {branch.name for branch in gone_branches.list_deleted_branches(self._link)}
+        if targets and deleted.issuperset(targets):
+            existing = refs.find_default_branch(GitReader(self._link.project)) or "BRANCH"
+            raise RefusedError(
+                f"The tasks started from {targets[0]}, which was deleted here. "
+                f"Add `--into {existing}` to land only their own changes there, or `--into NAME` for a new branch"
+            )
 
     def _fetch(self) -> bool:
         """Show what has arrived, ask, and land it. Return False if it has to land again on the server first."""
