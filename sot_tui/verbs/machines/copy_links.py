@@ -1,4 +1,4 @@
-"""Finds the link that a command is about, also if `tui/servers.json` has lost it, and notices copies that are lost."""
+"""Finds the link that a command is about, also if `tui/servers.json` has lost it."""
 
 from __future__ import annotations
 
@@ -12,10 +12,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity
 from sot_tui.comm import names
-from sot_tui.servers import links, lost_copies, outcomes, sending
+from sot_tui.servers import links, lost_copies, outcomes
 from sot_tui.servers.links import Link
 from sot_tui.servers.values import SurveyQuestion
-from sot_tui.verbs.machines import sent_projects
 from sot_tui.verbs.shared.planned.question import ask
 from sot_tui.work import git
 from sot_tui.work.merges import plan as plans
@@ -23,7 +22,6 @@ from sot_tui.work.merges import plan as plans
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.comm.home import CommHome
     from sot_tui.servers.connection import Server
     from sot_tui.servers.values import Survey
 
@@ -53,15 +51,6 @@ def find_link(server: Server, agents: Sequence[str], *, may_ask: bool) -> Link |
     if link:
         lost_copies.require_project_folder(link.project)
     return None
-
-
-def refresh_server_tasks(home: CommHome, folder: str) -> None:
-    """Ask the servers that hold lines of the project in `folder`, so that a lost copy holds none. Raises no error."""
-    with suppress(SotError, OSError):
-        for machine in outcomes.list_servers_with_open_tasks(git.find_common_git_folder(folder)):
-            with suppress(SotError, OSError), sent_projects.open_server(home, machine) as server:
-                link = sending.require_link(folder, machine)
-                sending.survey_copy(server, link, SurveyQuestion(link.copy))
 
 
 def _find_current_project() -> str | None:
