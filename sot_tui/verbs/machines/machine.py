@@ -73,7 +73,7 @@ def _remove_machine(home: CommHome, name: str) -> int:
     removed = stored.remove_machine(home, os.environ, name)
     ssh.close_shared_connection(home, os.environ, removed)
     print_result(f"Removed {removed.name}")
-    for label, text in (*REMOVAL_FACTS, *copies):
+    for label, text in (*copies, *REMOVAL_FACTS):
         print_result(f"  {label:<10} {sanitize_line(text, _MAX_FACT_CHARS)}")
     return ExitCode.OK
 
