@@ -9,6 +9,7 @@ import shutil
 import tempfile
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git import offers
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers.surveying import digest_file, is_free
@@ -35,6 +36,7 @@ def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
         git.read_output(draft, "init", "--quiet", f"--object-format={object_format}")  # the default may differ here
         git.read_output(draft, "config", "receive.shallowUpdate", "true")  # home may have a shallow clone
         copies.write_copy(f"{draft}/.git", copy)
+        offers.replace_offer(os.environ, folder, None)  # that of a copy which was deleted from this folder
         os.rename(draft, folder)
     finally:
         shutil.rmtree(draft, ignore_errors=True)

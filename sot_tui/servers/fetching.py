@@ -12,7 +12,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.servers import arrival, gone_branches, moving, outcomes, sending
+from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warnings, sending
 from sot_tui.servers.values import INCOMING_REFS, Arrival, SurveyQuestion
 from sot_tui.work import git
 from sot_tui.work.merges import locking, plan as plans, records, target as targets
@@ -75,7 +75,8 @@ class FetchedOffer:
         kind = "the new branch " if self._is_new_branch else ""
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
         facts = arrival.list_facts(self._project, offer, state)
-        return Arrival(title, (*self._describe_start(), *facts), offer.new, state.blocker)
+        weaker = (("Weaker", problem) for problem in plan_warnings.list_weaker_guards(self._server, self._link))
+        return Arrival(title, (*self._describe_start(), *weaker, *facts), offer.new, state.blocker)
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""

@@ -8,7 +8,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.servers import links, secrets, sending
+from sot_tui.servers import links, lost_copies, secrets, sending
 from sot_tui.servers.links import Link
 from sot_tui.servers.values import CopyProposal, SurveyQuestion
 from sot_tui.work import git
@@ -35,20 +35,25 @@ def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
     """Return where the project's copy is or, the first time, a folder that it could have."""
     files = secrets.list_copied_files(branch.project)
     link = links.find_link_of_project(os.environ, branch.project, server.name)
+    if link is None:
+        lost_copies.refuse_if_project_has_moved(branch.project, server.name)
     own = (_name_home(server.home), branch.project)
     for folder in [*([link.copy] if link else []), *_list_possible_folders(branch.project, own[0])]:
         survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
-        is_linked = link is not None and survey.folder == link.copy and survey.home is not None
+        is_linked = (
+            link is not None and survey.folder == link.copy and not lost_copies.notice_loss(server, link, survey)
+        )
         if is_linked or survey.is_free or (survey.home, survey.project) == own:
             server.require_git()
+            lacking = secrets.find_lacking_secrets(server.home, files, survey)
             return CopyProposal(
                 folder=folder,
                 is_ready=is_linked and survey.has_commits,
                 project=branch.project,
                 branch=branch.name,
                 commit_count=count_unsent_commits(branch, survey),
-                secrets=secrets.find_lacking_secrets(server.home, files, survey),
-                has_offered_secrets=link is not None and is_linked and link.has_offered_secrets,
+                secrets=lacking,
+                has_offered_secrets=link is not None and is_linked and secrets.were_declined(link, lacking),
                 has_diverged=sending.find_divergence(server.name, branch, survey) is not None,
             )
     raise RefusedError(f"{server.name} has no free folder for {os.path.basename(branch.project)}")

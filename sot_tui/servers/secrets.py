@@ -10,7 +10,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links
 from sot_tui.servers.surveying import digest_file
-from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets
+from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, SurveyQuestion
 from sot_tui.work import ignored_files
 
 if TYPE_CHECKING:
@@ -62,8 +62,14 @@ def find_lacking_secrets(home: CommHome, files: CopiedFiles, survey: Survey) -> 
     return Secrets(tuple(name for name in files.sendable if name in outdated or name not in survey.files), lacks_phone)
 
 
+def were_declined(link: Link, lacking: Secrets) -> bool:
+    declined = link.declined_secrets
+    is_phone_new = lacking.has_phone and not declined.has_phone
+    return set(declined.files).issuperset(lacking.files) and not is_phone_new
+
+
 def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
-    """Send what the user has agreed to, if anything, and record that they were asked. Return a sentence, or "".
+    """Send what the user has agreed to, if anything, and remember the rest as declined. Return a sentence, or "".
 
     Raises SotError or OSError.
     """
@@ -71,7 +77,11 @@ def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
         target = push_settings.read_push_target(server.home, os.environ) if agreed.has_phone else None
         files = _read_files(link.project, agreed.files)
         server.run("save_secrets", folder=link.copy, files=files, phone=target.url if target else "")
-    links.save_link(os.environ, link._replace(has_offered_secrets=True))
+    copied = list_copied_files(link.project)
+    declined = find_lacking_secrets(
+        server.home, copied, server.survey(SurveyQuestion(link.copy, files=copied.sendable))
+    )
+    links.update_link(os.environ, link, lambda stored: stored._replace(declined_secrets=declined))
     return f"Sent {agreed.describe()} to {server.name}" if any(agreed) else ""
 
 

@@ -112,6 +112,22 @@ def test_sent_plan_refuses_each_offence_once_the_user_has_agreed_to_equal_guards
     assert guarded.list_files() == set()
 
 
+def test_declined_secret_is_not_offered_again_but_a_new_one_is(pair):
+    pair.send_project()
+    assert pair.ask("send_secrets", secrets={})["good"]
+    assert pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
+    git(pair.project, "config", "sot-tui.copy", ".env installed")
+    (pair.project / "installed").touch()
+    assert not pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
+
+
+def test_landing_says_that_the_check_has_changed_since_the_offer(pair):
+    pair.finish_night("one")
+    pair.offer()
+    git(pair.project, "config", "sot-tui.check", "make stricter")
+    assert "and yours is `make stricter`" in str(pair.ask("fetch_offer")["arrival"]["facts"])
+
+
 def test_project_that_was_never_set_up_is_asked_about_once_for_both_machines(pair):
     git(pair.project, "config", "--remove-section", "sot-tui")
     pair.commit("Makefile", "test:\n\ttest -e .env\n")

@@ -145,3 +145,20 @@ def test_copy_without_a_record_is_used_only_with_consent_and_a_moved_project_is_
     subprocess.run([sotd, "moved", old, pair.project], check=True)
     pair.merge("--passed")
     assert pair.list_files() == {"one"}
+
+
+def test_plan_notices_a_lost_copy_and_a_moved_project_by_itself(pair):
+    pair.finish_night("one")
+    pair.offer()
+    old = pair.project
+    pair.project = old.rename(old.with_name("store"))
+    assert "sotd moved" in pair.plan(code=1)
+    pair.project = pair.project.rename(old)
+
+    shutil.rmtree(pair.copy)
+    assert "already" not in preview_here(pair)
+    pair.send_project()
+    pair.plan()
+    until(lambda: pair.there.lines().get("shop/touch-one-2", {}).get("phase") == "to_review")
+    pair.merge("shop/touch-one-2", "--commit")
+    assert pair.list_files() == {"one"}

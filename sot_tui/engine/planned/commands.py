@@ -36,6 +36,7 @@ from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
 from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.servers.copy_check import CopyCheck
 from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
@@ -87,6 +88,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
     if command.source is not None:
         await context.get(OutcomeTracker).catch_up()
+        await context.get(CopyCheck).refresh_server_tasks(command)
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
             return TaskPlan(succeeded=True, message="These tasks were already planned")
@@ -235,9 +237,13 @@ def _remember_machine(core: EngineCore, command: PlanTasks, project: str) -> Non
 
 
 def _read_last_machine(core: EngineCore, command: PlanTasks, project: str) -> str:
+    from sot_tui.servers import links  # noqa: PLC0415  (not needed to draw the first list)
+
     if command.source is not None:
         with suppress(SotError):  # it is only a default, and the plan shows its machine
-            return start_defaults.read_start_defaults(core.home, core.environ, project).machine
+            name = start_defaults.read_start_defaults(core.home, core.environ, project).machine
+            machine = links.find_present_machine(core.environ, name) if name else None
+            return machine.name if machine else ""
     return ""
 
 

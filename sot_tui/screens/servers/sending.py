@@ -67,7 +67,7 @@ async def find_sent_project(machine: MachineState, folder: str) -> str | None:
 
 
 async def prepare_copy(screen: BaseScreen[Any], query: ProposeCopy, show_step: Callable[[str], None]) -> str | None:
-    """Have the project's copy created if it has none, and offer the secrets once.
+    """Have the project's copy created if it has none, and offer the secrets that the user has not declined.
 
     Returns the copy's folder, or None if the user declines.
     """

@@ -26,7 +26,7 @@ def open_server(home: CommHome, machine: str) -> Server:
 def prepare_copy(server: Server, folder: str, *, may_ask: bool) -> Link:
     """Create the copy of the project that `folder` is in, unless it has one. Raises SotError or OSError.
 
-    Secrets are offered once, and only to a user who can answer.
+    Secrets are offered only to a user who can answer, and not again once they are declined.
     """
     branch = sending.find_branch(folder)
     proposal = proposing.propose_copy(server, branch)

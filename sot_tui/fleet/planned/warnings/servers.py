@@ -12,7 +12,11 @@ _NO_PHONE = "this night will not reach your phone"
 _ADD_TO_COPIED_FILES = "Add it to the project's copied files here"
 
 SERVER_LACKS = WarningKind("server lacks")
-SECRETS = WarningKind("secrets", Solution.SEND_SECRETS, "A plan in a terminal, without --yes, offers to send that")
+SECRETS = WarningKind(
+    "secrets",
+    Solution.SEND_SECRETS,
+    "A plan in a terminal offers to send that; once you have declined, press s in the dashboard's plan",
+)
 DIVERGED = WarningKind(
     "diverged", Solution.KEEP_SERVERS_COMMITS, "A plan in a terminal offers to keep them on another branch there"
 )
