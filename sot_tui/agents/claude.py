@@ -107,6 +107,7 @@ TABLE = AgentDefinition(
     accounts="~/.claude-auth",
     status_line="--settings",
     settings=("settings.json",),
+    instruction_files=("CLAUDE.md", "CLAUDE.local.md"),
     project_settings=(".claude/settings.json", ".claude/settings.local.json"),
     managed_settings=tuple(
         f"{folder}/managed-settings{end}"

@@ -31,6 +31,7 @@ TABLE = AgentDefinition(
     joins_as="copilot",
     settings=("settings.json", "config.json", "hooks/sot-tui.json"),
     hooks_off=(("disableAllHooks", True),),
+    project_files=("copilot-instructions.md", "copilot-instructions.*.md"),
     hooks_file="hooks/sot-tui.json",
     hooks=(
         HookSpec("permissionRequest", "ask --agent copilot", timeout_s=DAY_S),

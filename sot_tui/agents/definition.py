@@ -219,6 +219,10 @@ class AgentDefinition(NamedTuple):
     """Files in the config folder that can disable hooks."""
     project_settings: Argv = ()
     """Like `settings`, relative to a project."""
+    project_files: Argv = ()
+    """Globs for the names of further files that it loads from a project. See `list_project_names`."""
+    instruction_files: Argv = ()
+    """Its own instructions at the top of a project, which may import other files with `@`."""
     managed_settings: Argv = ()
     """Globs for administrator-managed settings files."""
     hooks_off: tuple[tuple[str, object], ...] = ()
@@ -273,6 +277,24 @@ class AgentDefinition(NamedTuple):
     def is_answered_by_hook(self) -> bool:
         """Whether a hook can answer a dialog while the agent shows it, in any terminal."""
         return not self.hook_hides_dialog and any(hook.words.split()[0] == "ask" for hook in self.hooks)
+
+    @property
+    def own_names(self) -> set[str]:
+        """The names that its folders may have, without the dot: its key, and that of its config folder."""
+        parts = self.folder.removeprefix("~/").removeprefix(".config/").split("/")
+        folder = parts[0] if self.folder.startswith("~/") else parts[-1]
+        return {self.key, folder.lstrip(".")} - {""}
+
+    def list_project_names(self) -> list[str]:
+        """Return globs for the names of the files and folders in a project that can instruct it or make it run code.
+
+        By convention, the agent `robin` has `.robin`, `ROBIN.md` and `ROBIN.local.md`.
+        """
+        names = [name for own in sorted(self.own_names) for name in (f".{own}", f"{own}.md", f"{own}.*.md")]
+        names += [*self.instruction_files, *self.project_files]
+        if self.folder and not self.folder.startswith("~/."):  # a folder without a dot may have none in a project
+            names += sorted(self.own_names)
+        return names
 
     def config_folder(self, environ: Mapping[str, str]) -> str:
         """Return the agent's config folder for a process with this environment."""

@@ -37,6 +37,7 @@ TABLE = AgentDefinition(
     telltales=("GEMINI_CLI",),
     joins_as="gemini",
     settings=("settings.json",),
+    instruction_files=("GEMINI.md",),
     project_settings=(".gemini/settings.json",),
     managed_settings=("/etc/gemini-cli/settings.json",),
     hooks_off=(("hooksConfig.enabled", False),),

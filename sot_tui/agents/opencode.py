@@ -11,6 +11,7 @@ TABLE = AgentDefinition(
     resume=("--session", "{id}"),
     fork=("--session", "{id}", "--fork"),
     screen=(("working", r"\besc (?:again to )?interrupt\b"), ("idle", r"ctrl\+p(?: commands|$)")),
+    project_files=("opencode.json", "opencode.jsonc"),
     app="opencode",
     generic=("Permission needs input", "Input needs response"),
     headings=(("permission", r"\A△ (?:Permission required|Always allow)"),),

@@ -5,20 +5,17 @@ Names are compared case-insensitively, as on macOS, both as written and with sym
 
 from __future__ import annotations
 
-import glob
 import os
 import re
-import unicodedata
 from contextlib import suppress
 from functools import cached_property
 from pathlib import PurePath
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths
-from sot_tui.base.disk import Disk
+from sot_tui.work.untrusted.runnable_files import RunnableFiles, normalize_name
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Mapping
 
 _CREDENTIALS = re.compile(
     r"(^|/)(\.env(?!\.(example|sample)$)|id_(rsa|ed25519|ecdsa)|ntfy-url)"
@@ -26,28 +23,13 @@ _CREDENTIALS = re.compile(
     r"|(^|[/._-])(credentials?|secrets?|token|passwords?)(\.(json|ya?ml|toml|txt|ini))?$|(^|/)\.?secrets/"
 )
 """A path that probably holds secrets, such as `.env`, `.ssh/config` or `config/secrets.yml`."""
-_PROTECTED_NAME = re.compile(
-    # Agents, editors, Git and most CI services keep their settings under a name that starts with a dot.
-    r"\.(?!(gitignore|dockerignore|editorconfig|env\.example|env\.sample)$).*"
-    r"|(claude|agents?|gemini|qwen|skill|copilot-instructions)(\.\w+)?\.md|.*\.(instructions|prompt|agent)\.md"
-    r"|(opencode|mcp|hooks)\.jsonc?|tui\.toml"
-    r"|git-?hooks|lefthook.*|(pre|post)-(commit|push|merge|merge-commit|checkout|rebase|rewrite|receive)(\.sh)?"
-    r"|(prepare-)?commit-msg(\.sh)?"
-    r"|ci|jenkinsfile.*|(action|.*pipelines?|.*-ci|appveyor|cloudbuild|buildspec|codemagic|bitrise)\.ya?ml"
-    r"|node_modules|venv|site-packages"
-)
-_AGENT_SETTINGS = (".claude/settings*.json", ".codex/hooks.json", ".gemini/settings.json", ".mcp.json")
-_INSTRUCTIONS = ("CLAUDE.md", "CLAUDE.local.md", "AGENTS.md", "GEMINI.md")
-_SYMLINK_GLOBS = (".claude/*", ".claude/*/*", ".codex/*", ".gemini/*", ".git/hooks/*", ".github/*", ".github/*/*")
-_FOLDER_VARIABLES = ("CLAUDE_CONFIG_DIR", "CODEX_HOME", "COPILOT_HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME")
-_FILE_BYTES = 1 << 20
 
 
 class ProjectPathChecker:
     """Checks paths against an agent's project folder, as it is on disk now."""
 
     def __init__(self, root: str, environ: Mapping[str, str]) -> None:
-        self._environ = environ
+        self._runnable_files = RunnableFiles(environ)
         self._home = environ.get("HOME") or os.path.expanduser("~")
         self.root = root
         self._real_root = os.path.realpath(root) if os.path.isabs(root) else ""
@@ -71,13 +53,9 @@ class ProjectPathChecker:
 
     def is_protected(self, path: str) -> bool:
         """Return whether a path controls agents, hooks, Git, CI, installed tools or sot-tui itself."""
-        if any(
-            _PROTECTED_NAME.fullmatch(part)
-            for name in self._list_given_and_resolved_paths(path)
-            for part in name.split("/")
-        ):
+        if any(map(self._runnable_files.classify, self._list_given_and_resolved_paths(path))):
             return True
-        real = PurePath(_normalize_case_and_unicode(os.path.realpath(path)))
+        real = PurePath(normalize_name(os.path.realpath(path)))
         # A hard link may be another name for a protected file.
         has_other_names = os.path.isfile(path) and os.stat(path).st_nlink > 1
         return (
@@ -91,7 +69,7 @@ class ProjectPathChecker:
             self._make_relative_to_project_root(os.path.normpath(path)),
             self._make_relative_to_project_root(os.path.realpath(path)),
         )
-        return [_normalize_case_and_unicode(name) for name in spellings if name]
+        return [normalize_name(name) for name in spellings if name]
 
     def _make_relative_to_project_root(self, path: str) -> str | None:
         if not self._real_root:
@@ -106,40 +84,6 @@ class ProjectPathChecker:
     @cached_property
     def _files_referenced_by_protected_files(self) -> list[str]:
         """The files that a protected file links to or runs, which are therefore protected too."""
-        candidates = [paths.settings_file(self._environ), *filter(None, map(self._environ.get, _FOLDER_VARIABLES))]
-        for folder in (self._real_root, self._home):
-            candidates += [
-                entry
-                for entry in _glob_paths(folder, "*")
-                if _PROTECTED_NAME.fullmatch(_normalize_case_and_unicode(os.path.basename(entry)))
-            ]
-            candidates += _glob_paths(folder, *_SYMLINK_GLOBS, ".config/*", ".config/sot/*")
-            for command in _find_pattern_matches_in_files(
-                _glob_paths(folder, *_AGENT_SETTINGS), r'"command"\s*:\s*"((?:[^"\\]|\\.)*)"'
-            ):
-                words = re.findall(r"[\w./-]+\.\w+|[\w.-]*/[\w./-]+", command)
-                names = [*words, *(f"{self._real_root}/{word}" for word in words)]
-                candidates += [name for name in names if os.path.isabs(name) and not os.path.isdir(name)]
-        imports = _find_pattern_matches_in_files(_glob_paths(self._real_root, *_INSTRUCTIONS), r"(?<!\S)@([\w./-]*\w)")
-        candidates += [os.path.join(self._real_root, name) for name in imports]
-        targets = {os.path.realpath(path) for path in candidates}
+        targets = self._runnable_files.list_referenced_paths(self._real_root)
         # A worktree may itself be below a protected folder, such as .claude/worktrees.
-        return [
-            _normalize_case_and_unicode(target) for target in targets if self._make_relative_to_project_root(target)
-        ]
-
-
-def _normalize_case_and_unicode(name: str) -> str:
-    return unicodedata.normalize("NFKC", name).casefold()
-
-
-def _glob_paths(folder: str, *patterns: str) -> list[str]:
-    return [
-        f"{folder}/{name}" for pattern in patterns for name in glob.iglob(pattern, root_dir=folder, include_hidden=True)
-    ]
-
-
-def _find_pattern_matches_in_files(files: list[str], pattern: str) -> Iterator[str]:
-    """Yield the pattern matches found in each file. Raises OSError if a file cannot be read."""
-    for file in filter(os.path.isfile, files):
-        yield from re.findall(pattern, Disk().read_with_size_limit(file, _FILE_BYTES).decode(errors="replace"))
+        return [normalize_name(target) for target in targets if self._make_relative_to_project_root(target)]

@@ -1,0 +1,1 @@
+"""Judges commits that nobody here has made, such as a server's: what they change, and what that could run."""
