@@ -6,21 +6,33 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.servers.values import INCOMING_REFS
 from sot_tui.work import git
 from sot_tui.work.merges import fast_forward, hooks, inspection, plan as plans, records, target as targets
+from sot_tui.work.untrusted import lfs
+from sot_tui.work.untrusted.values import Remedy
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from sot_tui.base.git.offers import Offer
     from sot_tui.work.merges.context import MergeContext
+
+_LISTED_FILES = 3
 
 
 def inspect_checkout(
     context: MergeContext, project: str, branch: str, offer: Offer, *, is_new: bool
 ) -> targets.TargetCheckout:
     """Say where the branch is checked out, and why it cannot move to the offer now."""
+    if in_lfs := lfs.list_added_content(project, offer.old, offer.new):
+        names = join_names_with_limit(in_lfs, _LISTED_FILES)
+        blocker = f"This work adds content for Git LFS, which sot-tui cannot bring from a server: {names}"
+        return targets.TargetCheckout(blocker=blocker, remedy=Remedy.WITHDRAW)
     if is_new:
         is_taken = plans.read_branch_tip(project, branch)
         return targets.TargetCheckout(blocker=f"There is a branch {branch} already" if is_taken else "")
+    repo = plans.find_repository(project)
+    if unsafe := targets.find_unsafe_checkout(repo, branch, offer.old, offer.new):
+        return unsafe
     changes = inspection.list_changed_paths(project, offer.old, offer.new)
-    return targets.inspect_target_checkout(plans.find_repository(project), branch, changes, context.list_occupants())
+    return targets.inspect_target_checkout(repo, branch, changes, context.list_occupants())
 
 
 def undo_interrupted_move(folder: str) -> None:
@@ -29,7 +41,7 @@ def undo_interrupted_move(folder: str) -> None:
 
 def move_branch(project: str, record: records.MergeRecord, folder: str, *, is_new: bool) -> None:
     """Fast-forward the record's target, which is checked out in `folder` if that is given, or create it."""
-    options = hooks.list_options_without_hooks(project)
+    options = hooks.list_options_without_hooks(project, folder)
     source = f"the work from {record.machine}"
     if folder:
         changes = inspection.list_changed_paths(project, record.old, record.new)

@@ -18,7 +18,7 @@ from sot_tui.work.outcomes.turn_refs import LASTING_REFS
 from sot_tui.work.working_copy import disposable, teardown
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Sequence
 
     from sot_tui.base.clock import Clock
     from sot_tui.comm.registry import Registry
@@ -134,11 +134,13 @@ def tear_down(clock: Clock, path: str, confirmed_command: str = "") -> None:
             raise RefusedError(f"process {pid} still works in it after the teardown")
 
 
-def save_commit_as_backup_ref(folder: str, prefix: str, branch: str, commit: str) -> None:
+def save_commit_as_backup_ref(
+    folder: str, prefix: str, branch: str, commit: str, git_options: Sequence[str] = ()
+) -> None:
     """Save a commit as the ref `<prefix>/<branch>/<commit>`, never overwriting one. Raises RefusedError on failure."""
     ref = f"{prefix}/{branch}/{commit}"
     # The empty old value makes git refuse an existing ref. That is fine if it has the same commit.
-    result = git.run(folder, "update-ref", ref, commit, "", detached=True)
+    result = git.run(folder, *git_options, "update-ref", ref, commit, "", detached=True)
     if not result.ok and git.run(folder, "rev-parse", "-q", "--verify", ref).out.strip() != commit.encode():
         raise RefusedError(f"{ref} could not be written: {result.error}")
 

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
-from sot_tui.work.merges import inspection
+from sot_tui.work.merges import hooks, inspection
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -74,10 +74,12 @@ def fast_forward_checked_out_branch(
     _move_branch(top, branch, (old, new), changes, (*settings, "merge", "--quiet", *options, new), f"merge {source}")
 
 
-def rewind_branch(top: str, branch: str, old: str, new: str, action: str = "undo merge") -> None:
+def rewind_branch(
+    top: str, branch: str, old: str, new: str, action: str = "undo merge", git_options: Sequence[str] = ()
+) -> None:
     """Move a checkout's branch from `old` to any other commit, keeping local edits. Raises RefusedError or OSError."""
     args = ("checkout", "--quiet", "--no-overwrite-ignore", "--no-recurse-submodules", "-B", branch, new, "--")
-    _move_branch(top, branch, (old, new), inspection.list_changed_paths(top, old, new), args, action)
+    _move_branch(top, branch, (old, new), inspection.list_changed_paths(top, old, new), (*git_options, *args), action)
 
 
 def _move_branch(
@@ -169,11 +171,13 @@ def _has_disk_space(top: str, git_folder: str, changes: Sequence[inspection.Chan
 def _revert_written_files(top: str, old: str, new: str) -> None:
     """Put the index and the files back to `old`, after git has written some of `new`.
 
-    Only files with the merge's own content are deleted and checked out again, so a later edit is never lost.
+    Only files with the merge's own content are deleted and checked out again, so a later edit is never lost. No
+    hook runs, because git may have written one that came from a server.
     """
+    options = hooks.list_options_without_hooks(top)
     changes = inspection.list_changed_paths(top, old, new)
     if not git.run(top, "diff-index", "--cached", "--quiet", old, "--").ok:
-        git.read_output(top, "read-tree", "-m", "-i", new, old)
+        git.read_output(top, *options, "read-tree", "-m", "-i", new, old)
     for change in _list_added_or_modified_files(changes):
         if _has_content_written_by_merge(top, change.name, change.id):
             os.unlink(f"{top}/{change.name}")
@@ -182,7 +186,7 @@ def _revert_written_files(top: str, old: str, new: str) -> None:
     names = {change.name for change in changes}
     missing = [name for name in git.read_nul_separated_output(top, "ls-files", "-z", "--deleted") if name in names]
     if missing:
-        git.read_output(top, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
+        git.read_output(top, *options, "checkout-index", "-z", "--stdin", stdin_data=git.join_with_nul(missing))
 
 
 def _has_content_written_by_merge(top: str, name: str, blob: str) -> bool:

@@ -51,10 +51,18 @@ def list_configured_hook_names(config: Mapping[str, str]) -> list[str]:
     return [match[1] for match in map(_CONFIGURED_HOOK.fullmatch, config) if match]
 
 
-def list_options_without_hooks(folder: str) -> list[str]:
-    """Return the options with which git runs no hook in a repository, whether that is a file or a setting."""
-    names = list_configured_hook_names(dict(project.read_git_config(folder)))
-    settings = ("core.hooksPath=/dev/null", *(f"hook.{name}.enabled=false" for name in names))
+def list_options_without_hooks(*folders: str) -> list[str]:
+    """Return the options with which git runs no hook in these checkouts, whether that is a file or a setting.
+
+    Git also leaves submodules alone, which have hooks and filters of their own.
+    """
+    config = dict(entry for folder in folders if folder for entry in project.read_git_config(folder))
+    names = list_configured_hook_names(config)
+    settings = (
+        "core.hooksPath=/dev/null",
+        "submodule.recurse=false",
+        *(f"hook.{name}.enabled=false" for name in names),
+    )
     return [word for setting in settings for word in ("-c", setting)]
 
 

@@ -10,6 +10,8 @@ from sot_tui.work.branches.base_branch import find_branch_under_operation
 from sot_tui.work.branches.operations import read_operation
 from sot_tui.work.merges import fast_forward
 from sot_tui.work.merges.inspection import ABSENT_MODE, SUBMODULE_MODE
+from sot_tui.work.untrusted import checkout_guard
+from sot_tui.work.untrusted.values import Remedy
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -32,6 +34,7 @@ class TargetCheckout(NamedTuple):
     """Why the branch cannot be moved and what to do about it, or ""."""
     interrupted: bool = False
     """Whether git was killed while it updated the folder, so that its files must be restored first."""
+    remedy: Remedy = Remedy.RETRY
 
 
 def list_agents_and_shells_in_checkout(
@@ -55,6 +58,19 @@ def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:
         for tree in (repo.main, *repo.linked)
         if not tree.bare and (tree.branch or find_branch_under_operation(git.find_git_folder(tree.path))) == branch
     ]
+
+
+def find_unsafe_checkout(repo: Repository, branch: str, old: str, new: str) -> TargetCheckout | None:
+    """Return the branch's checkout if moving it between our `old` and a server's `new` could run the server's code.
+
+    Ask this before `inspect_target_checkout`, whose `git status` runs filters.
+    """
+    for tree in find_checkouts_of_branch(repo, branch):
+        hazard = checkout_guard.find_hazard(tree.path, old, new) if os.path.isdir(tree.path) else None
+        if hazard:
+            blocker = f"sot-tui does not update the files of {branch}, because this work {hazard}"
+            return TargetCheckout(tree.path, blocker, remedy=Remedy.NEW_BRANCH)
+    return None
 
 
 def inspect_target_checkout(

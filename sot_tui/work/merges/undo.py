@@ -18,7 +18,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import copies, git, new_worktree, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch
 from sot_tui.work.branches.refs import find_present_name, is_ancestor
-from sot_tui.work.merges import fast_forward, inspection, locking, plan as plans, records, target as targets
+from sot_tui.work.merges import fast_forward, hooks, inspection, locking, plan as plans, records, target as targets
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.merges.wording import describe_updated_folder
@@ -82,8 +82,7 @@ def plan_undo(
             raise RefusedError(f"There is no merge to undo in {repo.project_path}")
         step = (record.target, record.old, record.new)
         landing = {item.branch: item for item in merges if (item.target, item.old, item.new) == step}.values()
-        changes = inspection.list_changed_paths(top, record.new, record.old)
-        state = targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
+        state = _inspect_checkout(repo, record, all_occupants)
         removed = tuple(item for item in landing if item.branch and not plans.read_branch_tip(top, item.branch))
         plan = UndoPlan(
             repo, common, tuple(landing), state.blocker, state.folder, state.interrupted, removed, is_for_home
@@ -91,6 +90,16 @@ def plan_undo(
         return plan._replace(blocker=_find_reason_merge_cannot_be_undone(plan) or state.blocker)
     except OSError as error:
         raise RefusedError(describe_error(error)) from error
+
+
+def _inspect_checkout(
+    repo: Repository, record: records.MergeRecord, all_occupants: Sequence[AgentOrShellInFolder]
+) -> targets.TargetCheckout:
+    unsafe = targets.find_unsafe_checkout(repo, record.target, record.old, record.new) if record.machine else None
+    if unsafe:
+        return unsafe._replace(blocker=f"{unsafe.blocker}. Switch {unsafe.folder} to another branch first")
+    changes = inspection.list_changed_paths(repo.main.path, record.new, record.old)
+    return targets.inspect_target_checkout(repo, record.target, changes, all_occupants)
 
 
 def _follow_renamed_targets(top: str, merges: list[records.MergeRecord]) -> list[records.MergeRecord]:
@@ -205,15 +214,17 @@ def _restore_state_before_merge(plan: UndoPlan) -> MergeResult:
     """
     record = plan.record
     top = plan.repo.main.path
-    remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new)
+    # The hooks that are checked out now may be those that the server has sent.
+    options = hooks.list_options_without_hooks(top, plan.target_folder) if record.machine else []
+    remove_worktree.save_commit_as_backup_ref(top, UNDONE_REFS, record.target, record.new, options)
     for item in plan.removed:
         # The empty old value makes git refuse if the branch exists by now.
         git.read_output(top, "update-ref", "-m", "undo merge", git.to_full_ref_name(item.branch), item.tip, "")
     if plan.target_folder:
-        fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old)
+        fast_forward.rewind_branch(plan.target_folder, record.target, record.new, record.old, git_options=options)
     else:
         git.read_output(
-            top, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
+            top, *options, "update-ref", "-m", "undo merge", git.to_full_ref_name(record.target), record.old, record.new
         )
     message = f"Undid the {record.method} of {plan.subject}: {record.target} is at {record.old[:12]} again"
     notes = [] if record.machine else _restore_tasks(plan)

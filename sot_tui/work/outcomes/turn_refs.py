@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, worktrees
+from sot_tui.work.merges import hooks
 
 if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecord
@@ -33,11 +34,16 @@ def keep_commit(common: str, record: TaskRecord, commit: str) -> None:
         return
     numbers = (ref.rpartition("/")[2] for ref in refs)
     last = max((int(number) for number in numbers if number.isdecimal()), default=0)
-    git.read_output(common, "update-ref", f"{get_prefix(record)}/{last + 1}", commit, "")
+    _update_refs(common, f"{get_prefix(record)}/{last + 1}", commit, "")
 
 
 def release_commits(common: str, record: TaskRecord) -> None:
     """Delete a task's refs. Call it only once the target or another ref has its work."""
     deletions = "".join(f"delete {ref} {commit}\n" for ref, commit in _read_refs(common, record).items())
     if deletions:
-        git.read_output(common, "update-ref", "--no-deref", "--stdin", stdin_data=deletions.encode())
+        _update_refs(common, "--no-deref", "--stdin", stdin_data=deletions.encode())
+
+
+def _update_refs(common: str, *args: str, stdin_data: bytes = b"") -> None:
+    """No hook runs: this happens unasked, and the checked-out hooks may have come from a server."""
+    git.read_output(common, *hooks.list_options_without_hooks(common), "update-ref", *args, stdin_data=stdin_data)
