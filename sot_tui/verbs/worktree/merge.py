@@ -115,8 +115,11 @@ _STDIN = 0
 _STDOUT = 1
 
 
-def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage)."""
+def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str = "") -> int:
+    """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage).
+
+    With `undoes_only`, `--undo` takes back nothing but a landing from that machine.
+    """
     args = options.parse_args(argv, USAGE)
     mistake = args.error or find_usage_error(args)
     if mistake:
@@ -132,7 +135,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
         command = _MergeCommand(home, caller, args)
-        return command.undo_last_merge() if args.has_option("--undo") else command.merge_agents()
+        return command.undo_last_merge(undoes_only) if args.has_option("--undo") else command.merge_agents()
     except UnknownAgentError as error:
         return report_failure(f"{_PREFIX} {error.message}. {NO_AGENT_HINT}")
     except SotError as error:
@@ -143,7 +146,9 @@ def _merge_on_machine(machine: RemoteMachine, command: list[str]) -> int:
     from sot_tui.verbs.machines.server_merge import merge_on_machine  # noqa: PLC0415  (most users have no other machine)
 
     _, *argv = command
-    return merge_on_machine(machine, argv, options.parse_args(argv, USAGE), merge_here=main)
+    return merge_on_machine(
+        machine, argv, options.parse_args(argv, USAGE), merge_here=partial(main, undoes_only=machine.name)
+    )
 
 
 class _MergeCommand:
@@ -518,8 +523,8 @@ class _MergeCommand:
             except RefusedError as error:
                 report_failure(f"{_PREFIX} {error.message}")
 
-    def undo_last_merge(self) -> int:
-        return UndoCommand(self._context, self._fleet, self._args, self._ask_user_to_confirm).run()
+    def undo_last_merge(self, machine: str) -> int:
+        return UndoCommand(self._context, self._fleet, self._args, self._ask_user_to_confirm).run(machine)
 
     # -- the user and the agents ---------------------------------------------------------------------------------------
 

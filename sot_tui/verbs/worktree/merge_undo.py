@@ -47,12 +47,14 @@ class UndoCommand:
         self._args = args
         self._confirm = confirm
 
-    def run(self) -> int:
+    def run(self, machine: str = "") -> int:
         """Take back the repository's last landing, or withdraw the combined pull request of the named agent.
 
-        A named agent must have been part of that landing.
+        A named agent must have been part of that landing. With `machine`, the landing must have come from there.
         """
         folder = identity.get_working_folder()
+        if machine:
+            return self._undo_landing_from(machine, folder)
         agent_folder = ""
         if self._args.positionals:
             agent = agent_lookup.resolve_agent(self._home, self._fleet, self._args.positionals[0])
@@ -75,6 +77,15 @@ class UndoCommand:
         landed_folders = tuple(f"{os.path.realpath(record.folder)}/" for record in plan.landing)
         if agent_folder and not f"{agent_folder}/".startswith(landed_folders):
             raise RefusedError(f"The last merge was that of {plan.subject}, and only the last can be undone")
+        return self._confirm_and_undo(plan)
+
+    def _undo_landing_from(self, machine: str, folder: str) -> int:
+        plan = undo.plan_undo(self._home, folder, self._context.list_occupants())
+        if plan.record.machine != machine:
+            raise RefusedError(
+                f"The last landing did not come from {machine}: it is the {plan.record.method} of {plan.subject} "
+                f"into {plan.record.target}. Only the last can be undone, and `sot-tui merge --undo` does that"
+            )
         return self._confirm_and_undo(plan)
 
     def _confirm_and_undo(self, plan: undo.UndoPlan) -> int:
