@@ -2,43 +2,77 @@
 
 from __future__ import annotations
 
-import re
-
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.base.text import sanitize_line
+from sot_tui.servers.arrival_values import Arrival
 from sot_tui.work import git
+from sot_tui.work.diff import reveal_hidden_characters
 from sot_tui.work.merges.wording import describe_updated_folder
+from sot_tui.work.untrusted import patches, runnable_changes
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
     from sot_tui.base.git.offers import Offer
     from sot_tui.work.merges import target as targets
+    from sot_tui.work.reviews.values import FileDiff
 
 _LISTED_COMMITS = 50
 _LISTED_FILES = 12
-_RUNS_BY_ITSELF = re.compile(
-    r"(?:^|/)(?:\.husky|\.githooks|\.claude|\.codex|\.vscode)/"
-    r"|(?:^|/)(?:\.envrc|\.mcp\.json|\.pre-commit-config\.yaml|\.gitmodules|\.?lefthook\.ya?ml)$"
-)
-"""Files that git, a shell, an editor or an agent may run later without being asked."""
+
+
+def describe_arrival(project: str, title: str, offer: Offer, state: targets.TargetCheckout) -> Arrival:
+    """Raises SotError or OSError."""
+    runnable = runnable_changes.classify_changes(state.folder or project, offer.old, offer.new)
+    files = patches.read_file_diffs(project, offer.old, offer.new, runnable)
+    log = ("rev-list", "--topo-order", "--reverse", "--format=>%s", f"{offer.old}..{offer.new}")
+    subjects = [line[1:] for line in git.read_output(project, *log).split("\n") if line.startswith(">")]
+    unlisted = len(subjects) - _LISTED_COMMITS
+    updates = describe_updated_folder(state.folder, is_interrupted=state.interrupted)
+    facts = (
+        ("Adds", f"{pluralize(len(subjects), 'commit')}; {_describe_size(files)}"),
+        *_label_first("Look at", _point_out(runnable)),
+        (
+            "Files",
+            reveal_hidden_characters(join_names_with_limit(sorted(entry.file.path for entry in files), _LISTED_FILES)),
+        ),
+        ("Updates", updates),
+        *_label_first("Commits", subjects[:_LISTED_COMMITS]),
+        ("", f"and {unlisted:,} more" if unlisted > 0 else ""),
+    )
+    return Arrival(
+        title=title,
+        facts=tuple((label, sanitize_line(text)) for label, text in facts if text),
+        commit=offer.new,
+        blocker=sanitize_line(state.blocker),
+        remedy=state.remedy,
+        start=offer.old,
+        files=files,
+        runnable=tuple(runnable.items()),
+    )
 
 
 def list_facts(project: str, offer: Offer, state: targets.TargetCheckout) -> tuple[tuple[str, str], ...]:
-    span = f"{offer.old}..{offer.new}"
-    count = int(git.read_output(project, "rev-list", "--count", span))
-    size = git.read_output(project, "diff-tree", "-r", "--shortstat", offer.old, offer.new).strip()
-    log = ("log", "--topo-order", "--reverse", "--no-show-signature", "--format=%s", span)
-    subjects = git.read_output(project, *log).splitlines()
-    unlisted = len(subjects) - _LISTED_COMMITS
-    files = git.list_changed_files(project, offer.old, offer.new)
-    programs = join_names_with_limit(list(filter(_RUNS_BY_ITSELF.search, files)), _LISTED_FILES)
-    facts = (
-        ("Adds", f"{pluralize(count, 'commit')}; {size or 'no file changed'}"),
-        ("Look at", f"{programs}, which other programs may run here" if programs else ""),
-        ("Files", join_names_with_limit(files, _LISTED_FILES)),
-        ("Updates", describe_updated_folder(state.folder, is_interrupted=state.interrupted)),
-        *(("" if at else "Commits", subject) for at, subject in enumerate(subjects[:_LISTED_COMMITS])),
-        ("", f"and {unlisted:,} more" if unlisted > 0 else ""),
-    )
-    return tuple((label, sanitize_line(text)) for label, text in facts if text)
+    return describe_arrival(project, "", offer, state).facts
+
+
+def _describe_size(files: Sequence[FileDiff]) -> str:
+    if not files:
+        return "no file changed"
+    added = sum(entry.file.added or 0 for entry in files)
+    removed = sum(entry.file.removed or 0 for entry in files)
+    return f"{pluralize(len(files), 'file')} changed, +{added:,} -{removed:,}"
+
+
+def _point_out(runnable: dict[str, str]) -> list[str]:
+    """Return a line for each file, however many there are."""
+    if not runnable:
+        return []
+    heading = f"{pluralize(len(runnable), 'file')} that can run code here:"
+    return [heading, *(reveal_hidden_characters(f"{path} ({kind})") for path, kind in runnable.items())]
+
+
+def _label_first(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
+    return [("" if at else label, line) for at, line in enumerate(filter(None, lines))]

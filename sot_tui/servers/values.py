@@ -6,6 +6,7 @@ from sot_tui.base.git.offers import Offer  # noqa: TC001  (decoding uses it)
 from sot_tui.base.git.task_records import Outcome  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
+from sot_tui.servers.arrival_values import Arrival as Arrival  # noqa: PLC0414  (its users import it from here)
 
 INCOMING_REFS = "refs/sot-tui/incoming"
 """A commit travels under `INCOMING_REFS/COMMIT`, in either direction, so that no transfer moves a branch."""
@@ -118,17 +119,3 @@ class CopyProposal(NamedTuple):
             ("Also", "Your name and address for commits, and the project's commands, for you to approve there."),
             ("Not sent", "Uncommitted and ignored files, other branches, and keys."),
         )
-
-
-class Arrival(NamedTuple):
-    """A fetched landing, as computed at home."""
-
-    title: str
-    facts: tuple[tuple[str, str], ...]
-    commit: str
-    blocker: str = ""
-    """Why the branch cannot move now."""
-    is_outdated: bool = False
-    """The branch has moved since, so the tasks must land again."""
-    has_landed: bool = False
-    """The branch had it already, as when the connection broke at the last attempt."""

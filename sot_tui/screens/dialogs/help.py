@@ -173,9 +173,10 @@ class HelpScreen(Dialog[None]):
         if self._below is KeyContext.AGENTS:
             lines += [self._format_action_entry(unlisted.pop(name)) for name in EVERYDAY_ACTIONS]
         groups = {
-            heading: [self._format_action_entry(unlisted.pop(name)) for name in names.split()]
+            heading: [self._format_action_entry(unlisted.pop(name)) for name in names.split() if name in unlisted]
             for heading, names in _GROUPS.get(self._below, {}).items()
         }
+        groups = {heading: entries for heading, entries in groups.items() if entries}
         lines += map(self._format_action_entry, unlisted.values())
         keys = self.dashboard.keys
         if keys.leave_terminal_keys and self._states:

@@ -12,8 +12,26 @@ from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.work import diff
 
 if TYPE_CHECKING:
+    from collections.abc import Container
+
     from sot_tui.screens.reviews.comments import ReviewComments
     from sot_tui.work.reviews.values import FileDiff
+
+
+def _build_file_rows(files: tuple[FileDiff, ...], viewed: Container[str]) -> dict[str, list[StyledTextSpan]]:
+    spans = {}
+    last_folder = ""
+    for number, entry in enumerate(files):
+        folder, name = os.path.split(diff.reveal_hidden_characters(entry.file.path))
+        if folder != last_folder:
+            spans[f"folder:{number}"] = [StyledTextSpan(folder, "dim")]
+            last_folder = folder
+        is_viewed = entry.fingerprint in viewed
+        indent = "  " if folder else ""
+        tick = "✓ " if is_viewed else ""
+        label = StyledTextSpan(indent + tick + name, "dim" if is_viewed or entry.generated else "")
+        spans[f"file:{number}"] = [label, *format_line_counts_or_git_status(entry.file)]
+    return spans
 
 
 class ChangedFileList(LineList):
@@ -23,20 +41,14 @@ class ChangedFileList(LineList):
         super().__init__(self._paint_row, id="files")
         self._spans_by_key: dict[str, list[StyledTextSpan]] = {}
 
+    def show_files(self, files: tuple[FileDiff, ...]) -> None:
+        """List the files of a diff that cannot have comments."""
+        self._spans_by_key = _build_file_rows(files, viewed=())
+        self.set_line_keys(list(self._spans_by_key), "file:0")
+
     def show_files_and_comments(self, files: tuple[FileDiff, ...], comments: ReviewComments, editing_id: str) -> None:
         """List the files and comments, except the comment that is being edited."""
-        spans = {}
-        last_folder = ""
-        for number, entry in enumerate(files):
-            folder, name = os.path.split(diff.reveal_hidden_characters(entry.file.path))
-            if folder != last_folder:
-                spans[f"folder:{number}"] = [StyledTextSpan(folder, "dim")]
-                last_folder = folder
-            is_viewed = entry.fingerprint in comments.viewed
-            indent = "  " if folder else ""
-            tick = "✓ " if is_viewed else ""
-            label = StyledTextSpan(indent + tick + name, "dim" if is_viewed or entry.generated else "")
-            spans[f"file:{number}"] = [label, *format_line_counts_or_git_status(entry.file)]
+        spans = _build_file_rows(files, comments.viewed)
         # The comments are grouped by their delivery status, and each takes two rows: its place and its text.
         listed = sorted(
             (item for item in comments.by_id.values() if item.id != editing_id),

@@ -7,18 +7,23 @@ from typing import TYPE_CHECKING
 from textual import on, work
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
+from textual.events import Key
 from textual.widgets import Button
 
+from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.client import CommandOutcome, FetchOffer, LandOffer
 from sot_tui.fleet.roster import get_roster
-from sot_tui.screens import show
+from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
 from sot_tui.screens.merges import follow_up
 from sot_tui.screens.merges.target_picker import NewBranchPicker
+from sot_tui.screens.reviews.threads import run_in_daemon_thread
+from sot_tui.screens.servers.arrived_diff import ArrivedDiffView, parse_arrived_diff
 from sot_tui.screens.servers.sending import find_sent_project
-from sot_tui.screens.widgets.status_lines import KeyHintLine
+from sot_tui.screens.widgets.status_lines import GAP, KeyHintLine, format_key_hint
+from sot_tui.work.untrusted.values import Remedy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -28,13 +33,21 @@ if TYPE_CHECKING:
     from sot_tui.base.git.offers import Offer
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import MachineState
-    from sot_tui.servers.values import Arrival
+    from sot_tui.servers.arrival_values import Arrival
 
 _LABEL_CELLS = 9
 _MAX_FACT_LINES = 6
 _FRAME_ROWS = 9
 """The rows of the window that the facts and the status never get."""
+_ALWAYS = frozenset({"back", "help", "up", "down", "page_up", "page_down", "previous_button", "next_button"})
 _ACTIONS = frozenset({"confirm", "target", "undo", "reload"})
+_CHANGES = actions.find_action(KeyContext.AGENTS, "changes")._replace(help="Read the diff of what has arrived.")
+"""The dialog has the keys of a merge, and borrows the one that shows changes in the list."""
+_REMEDIES = {
+    Remedy.RETRY: ("reload", "look again"),
+    Remedy.NEW_BRANCH: ("target", "put it on a new branch"),
+    Remedy.WITHDRAW: ("undo", "withdraw it, and land it without those files"),
+}
 _OWN_LABELS = {"back": "later", "target": "new branch", "undo": "withdraw"}
 
 
@@ -97,7 +110,8 @@ class FetchDialog(YesNoDialog[None]):
         rows = (show.format_with_hanging_indent(*fact, width, _LABEL_CELLS, _MAX_FACT_LINES) for fact in facts)
         self.set_widget_text("fetch-facts", Content("\n").join(rows))
         if error and self._project:
-            error += f". Press {key_label_for('reload', self.KEY_CONTEXT)} to look again"
+            action, effect = _REMEDIES[arrival.remedy if arrival else Remedy.RETRY]
+            error += f". Press {key_label_for(action, self.KEY_CONTEXT)} to {effect}"
         status = list(show.wrap_text(show.sanitize(busy_text or error), width))
         self.set_widget_text("fetch-status", Content.styled("\n".join(status), "" if busy_text else "b $error"))
         self._scrollable_body.styles.max_height = max(2, self.app.size.height - _FRAME_ROWS - len(status))
@@ -105,8 +119,11 @@ class FetchDialog(YesNoDialog[None]):
         self.update_key_hint_line()
 
     def explain_why_action_unavailable(self, name: str) -> str:
-        if name in {"back", "help", "up", "down", "page_up", "page_down", "previous_button", "next_button"}:
+        if name in _ALWAYS:
             return ""
+        if name == _CHANGES.name:
+            has_files = self._arrival is not None and bool(self._arrival.files)
+            return self._busy_text or ("" if has_files else "No changed file has arrived")
         if name not in _ACTIONS:
             return "That does not apply here"
         if self._busy_text:
@@ -117,6 +134,36 @@ class FetchDialog(YesNoDialog[None]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         return _OWN_LABELS.get(action.name) or super().get_key_hint_label(action)
+
+    def list_actions(self) -> list[UserAction]:
+        own = (action for action in super().list_actions() if action.name in _ACTIONS | _ALWAYS)
+        return [_CHANGES, *own]
+
+    def get_key_hints_to_show_first(self) -> list[tuple[Content, str]]:
+        key = actions.format_primary_key(_CHANGES)
+        if not key or self.explain_why_action_unavailable(_CHANGES.name):
+            return []
+        return [(format_key_hint(key, _CHANGES.label), actions.to_namespaced_action_string(_CHANGES)), GAP]
+
+    @on(Key)
+    async def _handle_borrowed_key(self, event: Key) -> None:
+        is_free = actions.find_action_name_for_key(event.key, self.KEY_CONTEXT) is None
+        if is_free and actions.find_action_name_for_key(event.key, _CHANGES.where) == _CHANGES.name:
+            event.stop()
+            await self.action_act(_CHANGES.name)
+
+    @work(group=OPENING, exit_on_error=False)
+    async def action_changes(self) -> None:
+        arrival = self._arrival
+        if arrival is None:
+            return
+        try:
+            rows = await run_in_daemon_thread(parse_arrived_diff, arrival)
+        except UnreadableError as error:
+            self._show(error=error.message)
+            return
+        heading = f"What has arrived from {self.machine_state.name}, as computed on this machine"
+        self.app.push_screen(ArrivedDiffView(self.dashboard.local, self._project, heading, arrival, rows))
 
     @on(Button.Pressed)
     async def _handle_button_press(self, event: Button.Pressed) -> None:
