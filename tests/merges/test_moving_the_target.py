@@ -216,7 +216,7 @@ def test_file_in_the_way_blocks_the_target_unless_a_killed_merge_wrote_it(repo):
     assert "would overwrite link" in inspect(repo, "link/new").blocker
     assert inspect(repo, *map(str, range(200))).blocker == ""
     write_journal(repo, repo.base, repo.head(), "1")
-    assert inspect(repo, "file")[1:] == ("", True)
+    assert inspect(repo, "file")[1:3] == ("", True)
 
 
 def test_plan_says_what_is_in_the_way_if_the_target_folder_is_in_use(project):

@@ -8,9 +8,11 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents.catalog import custom_agents_folder
+from sot_tui.base.git.task_records import Outcome, TaskRecord
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 from sot_tui.work import changes
 from sot_tui.work.merges import fast_forward
+from sot_tui.work.outcomes import turn_refs
 from sot_tui.work.untrusted.values import Remedy
 from tests.planned.night import git
 from tests.servers.hostile_work import HOOKS, Laptop, Link, write_files
@@ -96,6 +98,16 @@ def test_no_hook_runs_at_a_landing_or_its_undo(laptop, branch):
     changes.read_git_snapshot(str(laptop.project))
     assert laptop.undo().ok
     assert (laptop.ran, (laptop.project / "gates").exists()) == ([], False)
+
+
+def test_no_hook_runs_when_the_refs_of_a_local_task_are_cleaned_up(laptop):
+    laptop.receive({"gates/reference-transaction": laptop.script("hook")})
+    laptop.configure({"core.hooksPath": "gates"})
+    laptop.land()
+    task = TaskRecord(id="1", outcome=Outcome.OPEN, changed_at=0.0, folder="task")
+    turn_refs.keep_commit(f"{laptop.project}/.git", task, laptop.offer.old)
+    turn_refs.release_commits(f"{laptop.project}/.git", task)
+    assert laptop.ran == []
 
 
 def test_no_hook_runs_when_an_interrupted_landing_is_repaired(laptop):
