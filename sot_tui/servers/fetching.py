@@ -13,9 +13,11 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warnings, sending
-from sot_tui.servers.values import INCOMING_REFS, Arrival, SurveyQuestion
+from sot_tui.servers.arrival_values import Arrival
+from sot_tui.servers.values import INCOMING_REFS, SurveyQuestion
 from sot_tui.work import git
 from sot_tui.work.merges import locking, plan as plans, records, target as targets
+from sot_tui.work.untrusted.values import Remedy
 
 if TYPE_CHECKING:
     from sot_tui.base.git.offers import Offer
@@ -60,7 +62,8 @@ class FetchedOffer:
             message = f"{holder} has the work from {self._server.name} already{self._tell_server(holder)}"
             return Arrival(message, (), offer.new, has_landed=True)
         if not self._branch:
-            return Arrival(f"Land the work from {self._server.name}", (), offer.new, self._explain_deleted_target())
+            title = f"Land the work from {self._server.name}"
+            return Arrival(title, (), offer.new, self._explain_deleted_target(), remedy=Remedy.NEW_BRANCH)
         if not self._starts_from_our_commit():
             if target.commit is None:
                 raise RefusedError(f"{target.name} was deleted here, and its last commit is not known. {_LAND_AGAIN}")
@@ -74,9 +77,9 @@ class FetchedOffer:
         state = self._inspect_checkout()
         kind = "the new branch " if self._is_new_branch else ""
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
-        facts = arrival.list_facts(self._project, offer, state)
+        arrived = arrival.describe_arrival(self._project, title, offer, state)
         weaker = (("Weaker", problem) for problem in plan_warnings.list_weaker_guards(self._server, self._link))
-        return Arrival(title, (*self._describe_start(), *weaker, *facts), offer.new, state.blocker)
+        return arrived._replace(facts=(*self._describe_start(), *weaker, *arrived.facts))
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""

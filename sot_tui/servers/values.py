@@ -121,17 +121,3 @@ class CopyProposal(NamedTuple):
             ("Also", "Your name and address for commits, and the project's commands, for you to approve there."),
             ("Not sent", "Uncommitted and ignored files, other branches, and keys."),
         )
-
-
-class Arrival(NamedTuple):
-    """A fetched landing, as computed at home."""
-
-    title: str
-    facts: tuple[tuple[str, str], ...]
-    commit: str
-    blocker: str = ""
-    """Why the branch cannot move now."""
-    is_outdated: bool = False
-    """The branch has moved since, so the tasks must land again."""
-    has_landed: bool = False
-    """The branch had it already, as when the connection broke at the last attempt."""

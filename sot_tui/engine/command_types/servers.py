@@ -6,8 +6,8 @@ from sot_tui.engine.command_types.command import READS, Command, CommandOutcome,
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
 from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.servers.arrival_values import Arrival  # noqa: TC001  (as above)
 from sot_tui.servers.values import (  # noqa: TC001  (as above)
-    Arrival,
     BranchUpdate,
     CopyProposal,
     Secrets,

@@ -30,7 +30,6 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
@@ -48,13 +47,11 @@ from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+    from collections.abc import AsyncIterator, Callable, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.planned.agent_choice import AgentChoice
     from sot_tui.engine.planned.planning import DraftPlan
-    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
-    from sot_tui.fleet.planned.guards import UsualWay
     from sot_tui.fleet.planned.proposals import Proposal
     from sot_tui.fleet.planned.warnings.values import PlanWarning
 
@@ -75,20 +72,19 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
 
     A warning that needs the user's decision refuses a real plan, and is only shown in a preview.
     """
-    from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (not needed to draw the first list)
+    from sot_tui.engine.planned import agent_choice, planning, usual_way  # noqa: PLC0415  (not needed to draw the first list)
     from sot_tui.engine.planned.trials import agents, base  # noqa: PLC0415  (as above)
 
     if command.machine and not command.proposal:
         return await _plan_on_server(context, command)
     core = context.core
     trials = context.get(agents.AgentTrials)
-    shells = await _read_shells(context, command, agent_choice.list_requested_agents(command))
+    shells = await usual_way.read_shells(context, command, agent_choice.list_requested_agents(command))
     calls = {key: shell.call for key, shell in shells.items()}
     shell = shells[command.agent]
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
     if command.source is not None:
-        await context.get(OutcomeTracker).catch_up()
-        await context.get(CopyCheck).refresh_server_tasks(command)
+        await _refresh_earlier_tasks(context, command)
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
             return TaskPlan(succeeded=True, message="These tasks were already planned")
@@ -104,7 +100,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
         check_limits([task.text for task in (*core.fleet.planned_tasks.values(), *draft.tasks)])
         project = draft.tasks[0].project
-        usual = command.usual_way or await _read_usual_way(context, command, project, shells, proposal)
+        usual = command.usual_way or await usual_way.find_usual_way(context, command, project, shells, proposal)
         choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project, usual))
         stored = choice.assign(draft.tasks, draft.lines)
         warnings = await context.in_thread(partial(_list_warnings, core, draft, choice, stored))
@@ -150,33 +146,10 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     )
 
 
-async def _read_shells(context: CommandContext, command: PlanTasks, agents: Sequence[str]) -> dict[str, AgentShell]:
-    read = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
-    return {key: await read(key, preview=command.preview) for key in agents}
-
-
-async def _read_usual_way(
-    context: CommandContext,
-    command: PlanTasks,
-    project: str,
-    shells: Mapping[str, AgentShell],
-    proposal: Proposal | None,
-) -> UsualWay:
-    """An agent that the user has named is compared with itself. One that an agent has chosen is no choice of theirs."""
-    from sot_tui.engine.planned import usual_way  # noqa: PLC0415  (as above)
-
-    usual_agents = {key: key for key in shells}
-    if proposal and command.agent == (proposal.agent or catalog.DEFAULT.key):
-        usual = await context.in_thread(usual_way.find_usual_agent, context.home, context.environ, project)
-        usual_agents[command.agent] = usual
-        if usual not in shells:
-            shells = {**shells, **await _read_shells(context, command, [usual])}
-    calls = {key: shell.call for key, shell in shells.items()}
-    read = partial(usual_way.read_usual_way, context.home, command, calls, usual_agents, project)
-    try:
-        return await context.in_thread(read)
-    except SotError as error:
-        raise RefusedError(error.message) from error
+async def _refresh_earlier_tasks(context: CommandContext, command: PlanTasks) -> None:
+    """Learn what has become of the lines that ran before, here or on a server."""
+    await context.get(OutcomeTracker).catch_up()
+    await context.get(CopyCheck).refresh_server_tasks(command)
 
 
 async def _record_plan(core: EngineCore, tasks: Sequence[PlannedTask], proposal: Proposal | None) -> None:
@@ -202,7 +175,7 @@ def _complete_tasks(
 
 async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:
     """Read the list here, and have the machine that the command names make the plan."""
-    from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (as above)
+    from sot_tui.engine.planned import agent_choice, planning, usual_way  # noqa: PLC0415  (as above)
 
     if command.in_place and command.source is None:
         raise RefusedError("a task for another machine needs a new worktree")
@@ -214,10 +187,10 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
         return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
     tasks = tuple(task._replace(text=task.title) for task in draft.tasks)
     here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
-    shells = await _read_shells(context, command, agent_choice.list_requested_agents(command))
+    shells = await usual_way.read_shells(context, command, agent_choice.list_requested_agents(command))
     forwarded = replace(
         command,
-        usual_way=await _read_usual_way(context, command, tasks[0].project, shells, None),
+        usual_way=await usual_way.find_usual_way(context, command, tasks[0].project, shells, None),
         root=tasks[0].root,
         source=draft.source,
         earlier_lines=draft.earlier_lines,

@@ -1,13 +1,16 @@
-"""Reads how a plan's agents would run on this machine by the user's own choices. It blocks, and raises SotError."""
+"""Reads how a plan's agents would run on this machine by the user's own choices."""
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, custom_agents
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import SANDBOX, USUAL
+from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.caller import start_defaults
+from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.fleet.planned.guards import UsualWay
 
 if TYPE_CHECKING:
@@ -17,6 +20,9 @@ if TYPE_CHECKING:
     from sot_tui.caller.start_defaults import LastUsedAgentAndArguments
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import PlanTasks
+    from sot_tui.engine.commands import CommandContext
+    from sot_tui.engine.terminals.environment.agent_shell import AgentShell
+    from sot_tui.fleet.planned.proposals import Proposal
     from sot_tui.work.shell.agent_call import AgentCall
 
 
@@ -39,11 +45,38 @@ def wants_sandbox(request: PlanTasks, defaults: LastUsedAgentAndArguments, table
     return not (is_new and arguments.has_option_or_subcommand(table, typed, table.options.modes))
 
 
-def find_usual_agent(home: CommHome, environ: Mapping[str, str], folder: str) -> str:
+async def read_shells(context: CommandContext, command: PlanTasks, agents: Sequence[str]) -> dict[str, AgentShell]:
+    read = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
+    return {key: await read(key, preview=command.preview) for key in agents}
+
+
+async def find_usual_way(
+    context: CommandContext,
+    command: PlanTasks,
+    project: str,
+    shells: Mapping[str, AgentShell],
+    proposal: Proposal | None,
+) -> UsualWay:
+    """An agent that the user has named is compared with itself. One that an agent has chosen is no choice of theirs."""
+    usual_agents = {key: key for key in shells}
+    if proposal and command.agent == (proposal.agent or catalog.DEFAULT.key):
+        usual = await context.in_thread(_find_usual_agent, context.home, context.environ, project)
+        usual_agents[command.agent] = usual
+        if usual not in shells:
+            shells = {**shells, **await read_shells(context, command, [usual])}
+    calls = {key: shell.call for key, shell in shells.items()}
+    read = partial(_read_usual_way, context.home, command, calls, usual_agents, project)
+    try:
+        return await context.in_thread(read)
+    except SotError as error:
+        raise RefusedError(error.message) from error
+
+
+def _find_usual_agent(home: CommHome, environ: Mapping[str, str], folder: str) -> str:
     return start_defaults.read_start_defaults(home, environ, folder).agent or catalog.DEFAULT.key
 
 
-def read_usual_way(
+def _read_usual_way(
     home: CommHome, request: PlanTasks, calls: Mapping[str, AgentCall], usual_agents: Mapping[str, str], project: str
 ) -> UsualWay:
     """`usual_agents` has the agent to compare each of the plan's with, and `calls` what their names mean here."""
