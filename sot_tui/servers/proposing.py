@@ -9,7 +9,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.servers import lfs, links, partial_clones, secrets, sending, shallow_clones
+from sot_tui.servers import lfs, links, lost_copies, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
 from sot_tui.servers.surveying import read_object_format
 from sot_tui.servers.values import CopyProposal, SurveyQuestion
@@ -41,23 +41,28 @@ def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
     """Return where the project's copy is or, the first time, a folder that it could have."""
     files = secrets.list_copied_files(branch.project)
     link = links.find_link_of_project(os.environ, branch.project, server.name)
+    if link is None:
+        lost_copies.refuse_if_project_has_moved(branch.project, server.name)
     own = (_name_home(server.home), branch.project)
     for folder in [*([link.copy] if link else []), *_list_possible_folders(branch.project, own[0])]:
         survey = server.survey(SurveyQuestion(folder, branch.name, files.sendable))
-        is_linked = link is not None and survey.folder == link.copy and survey.home is not None
+        is_linked = (
+            link is not None and survey.folder == link.copy and not lost_copies.notice_loss(server, link, survey)
+        )
         is_usable = is_linked or survey.is_free or (survey.home, survey.project) == own
         if not is_usable or _has_commits_in_other_format(branch, survey):
             continue
         _require_ability(server, branch, survey)
         is_ready = is_linked and survey.has_commits
+        lacking = secrets.find_lacking_secrets(server.home, files, survey)
         return CopyProposal(
             folder=folder,
             is_ready=is_ready,
             project=branch.project,
             branch=branch.name,
             commit_count=count_unsent_commits(branch, survey),
-            secrets=secrets.find_lacking_secrets(server.home, files, survey),
-            has_offered_secrets=link is not None and is_linked and link.has_offered_secrets,
+            secrets=lacking,
+            has_offered_secrets=link is not None and is_linked and secrets.were_declined(link, lacking),
             has_diverged=sending.find_divergence(server.name, branch, survey) is not None,
             download_remote=None if is_ready else _find_download_remote(branch, survey),
         )

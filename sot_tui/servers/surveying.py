@@ -16,6 +16,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.fleet.planned.task_file import read_task_file
 from sot_tui.fleet.planned.values import MAX_TASKS
 from sot_tui.notify import settings as push_settings
+from sot_tui.servers import guards
 from sot_tui.servers.shallow_clones import list_shallow_commits
 from sot_tui.servers.values import ServerTask, Survey
 from sot_tui.work import copies, git
@@ -91,6 +92,7 @@ def survey_folder(
         sent_files=tuple(
             (name, digest) for name, digest in copy.files.items() if digest_file(f"{folder}/{name}") == digest
         ),
+        guards=guards.read_guards_of_copy(folder, copy),
         home=copy.home,
         project=copy.project,
         other_tips=_list_tips(folder, copy),

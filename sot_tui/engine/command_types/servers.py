@@ -5,9 +5,9 @@ from __future__ import annotations
 from sot_tui.engine.command_types.command import READS, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
-from sot_tui.fleet.planned.values import PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.warnings.values import PlanWarning  # noqa: TC001  (decoding uses it)
+from sot_tui.servers.arrival_values import Arrival  # noqa: TC001  (as above)
 from sot_tui.servers.values import (  # noqa: TC001  (as above)
-    Arrival,
     BranchUpdate,
     CopyProposal,
     Secrets,
@@ -23,6 +23,10 @@ class SentProject(ResultWithErrorField):
     folder: str | None = None
     """None if the server's folder is no copy of a project here."""
     error: str = ""
+    branches: tuple[str, ...] = ()
+    """The project's branches here, on which the work could land."""
+    deleted_branches: tuple[str, ...] = ()
+    """The branches that were sent, and have been deleted here since."""
 
 
 @frozen

@@ -30,35 +30,30 @@ from sot_tui.engine.client import (
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
 from sot_tui.engine.fleet_events import LogOnlyEvent
-from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.planned.judge import ConditionJudge
 from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.servers.copy_check import CopyCheck
 from sot_tui.engine.servers.launcher import run_in_worker
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
-from sot_tui.fleet.planned.values import (
-    DOUBTS,
-    MACHINE,
-    SANDBOX,
-    TITLE_CHARS,
-    PlannedTask,
-    PlanWarning,
-    check_limits,
-    parse_tries,
-)
+from sot_tui.fleet.planned.values import TITLE_CHARS, PlannedTask, check_limits, parse_tries
+from sot_tui.fleet.planned.warnings import machine as machine_warnings
+from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
+from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Container, Sequence
+    from collections.abc import AsyncIterator, Callable, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.planned.agent_choice import AgentChoice
     from sot_tui.engine.planned.planning import DraftPlan
     from sot_tui.fleet.planned.proposals import Proposal
+    from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
 @asynccontextmanager
@@ -77,21 +72,19 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
 
     A warning that needs the user's decision refuses a real plan, and is only shown in a preview.
     """
-    from sot_tui.engine.planned import agent_choice, planning  # noqa: PLC0415  (not needed to draw the first list)
+    from sot_tui.engine.planned import agent_choice, planning, usual_way  # noqa: PLC0415  (not needed to draw the first list)
     from sot_tui.engine.planned.trials import agents, base  # noqa: PLC0415  (as above)
 
     if command.machine and not command.proposal:
         return await _plan_on_server(context, command)
     core = context.core
     trials = context.get(agents.AgentTrials)
-    read_shell = partial(context.get(CallerEnvironmentResolver).read_shell, command.caller_pid, command.root)
-    shells = {
-        key: await read_shell(key, preview=command.preview) for key in agent_choice.list_requested_agents(command)
-    }
+    shells = await usual_way.read_shells(context, command, agent_choice.list_requested_agents(command))
+    calls = {key: shell.call for key, shell in shells.items()}
     shell = shells[command.agent]
     environ = agent_choice.choose_environment(command, command.agent, shell.call)
     if command.source is not None:
-        await context.get(OutcomeTracker).catch_up()
+        await _refresh_earlier_tasks(context, command)
     async with _open_store(context) as store:
         if command.id in store.contents.plans:
             return TaskPlan(succeeded=True, message="These tasks were already planned")
@@ -107,13 +100,14 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
         check_limits([task.text for task in (*core.fleet.planned_tasks.values(), *draft.tasks)])
         project = draft.tasks[0].project
-        calls = {key: shell.call for key, shell in shells.items()}
-        choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project))
+        usual = command.usual_way or await usual_way.find_usual_way(context, command, project, shells, proposal)
+        choice = await context.in_thread(partial(agent_choice.AgentChoice, core.home, command, calls, project, usual))
         stored = choice.assign(draft.tasks, draft.lines)
         warnings = await context.in_thread(partial(_list_warnings, core, draft, choice, stored))
-        warnings += tuple(PlanWarning("shell", note, "Otherwise the tasks go without") for note in shell.notes)
+        warnings += tuple(map(machine_warnings.warn_of_shell, shell.notes))
         if not command.preview:
-            _refuse_for(warnings, {*DOUBTS, SANDBOX})
+            _refuse_for(warnings, is_doubt)
+            _refuse_for(warnings, BROKEN_SANDBOX.covers)
         report = await base.examine_base(context, command, draft.tasks[0])
         if not command.preview:
             await context.in_thread(choice.remember_mode)
@@ -122,7 +116,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
                 await store.save(*kept, plan=command.id)
             await _record_plan(core, draft.tasks, proposal)
         elif command.try_agent in choice.agents:
-            _refuse_for(warnings, {SANDBOX})
+            _refuse_for(warnings, BROKEN_SANDBOX.covers)
             if trial := await context.in_thread(trials.draft_task, command, choice):
                 with planned_environment.keep_environment(core.environ, shell.variables, [trial]) as kept:
                     await store.save(*kept)
@@ -152,6 +146,12 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
     )
 
 
+async def _refresh_earlier_tasks(context: CommandContext, command: PlanTasks) -> None:
+    """Learn what has become of the lines that ran before, here or on a server."""
+    await context.get(OutcomeTracker).catch_up()
+    await context.get(CopyCheck).refresh_server_tasks(command)
+
+
 async def _record_plan(core: EngineCore, tasks: Sequence[PlannedTask], proposal: Proposal | None) -> None:
     core.apply_event(LogOnlyEvent(EventTopic.ROW, f"planned {len(tasks)} in {tasks[0].project}"))
     if proposal:
@@ -175,7 +175,7 @@ def _complete_tasks(
 
 async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPlan:
     """Read the list here, and have the machine that the command names make the plan."""
-    from sot_tui.engine.planned import planning  # noqa: PLC0415  (as above)
+    from sot_tui.engine.planned import agent_choice, planning, usual_way  # noqa: PLC0415  (as above)
 
     if command.in_place and command.source is None:
         raise RefusedError("a task for another machine needs a new worktree")
@@ -187,8 +187,10 @@ async def _plan_on_server(context: CommandContext, command: PlanTasks) -> TaskPl
         return TaskPlan(command.preview, draft.why_empty, reading=draft.reading)
     tasks = tuple(task._replace(text=task.title) for task in draft.tasks)
     here = TaskPlan(succeeded=True, message="", tasks=tasks, warnings=draft.warnings, reading=draft.reading)
+    shells = await usual_way.read_shells(context, command, agent_choice.list_requested_agents(command))
     forwarded = replace(
         command,
+        usual_way=await usual_way.find_usual_way(context, command, tasks[0].project, shells, None),
         root=tasks[0].root,
         source=draft.source,
         earlier_lines=draft.earlier_lines,
@@ -208,15 +210,19 @@ def _remember_machine(core: EngineCore, command: PlanTasks, project: str) -> Non
 
 
 def _read_last_machine(core: EngineCore, command: PlanTasks, project: str) -> str:
+    from sot_tui.servers import links  # noqa: PLC0415  (not needed to draw the first list)
+
     if command.source is not None:
         with suppress(SotError):  # it is only a default, and the plan shows its machine
-            return start_defaults.read_start_defaults(core.home, core.environ, project).machine
+            name = start_defaults.read_start_defaults(core.home, core.environ, project).machine
+            machine = links.find_present_machine(core.environ, name) if name else None
+            return machine.name if machine else ""
     return ""
 
 
-def _refuse_for(warnings: Sequence[PlanWarning], topics: Container[str]) -> None:
+def _refuse_for(warnings: Sequence[PlanWarning], is_refusal: Callable[[PlanWarning], bool]) -> None:
     for warning in warnings:
-        if warning.topic in topics:
+        if is_refusal(warning):
             raise RefusedError(warning.problem)
 
 
@@ -253,7 +259,7 @@ async def _describe_night(
 ) -> str:
     core = context.core
     stays_awake = await context.in_thread(partial(stay_awake.can_prevent_sleep, core.environ))
-    survives_reboot = all(warning.topic != MACHINE for warning in warnings)
+    survives_reboot = not any(map(machine_warnings.MACHINE.covers, warnings))
     places = core.settings.config.values["max_working"]
     pace = f"Up to {places} agents work at a time, and go on"
     if places == 1:

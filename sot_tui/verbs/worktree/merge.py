@@ -115,8 +115,11 @@ _STDIN = 0
 _STDOUT = 1
 
 
-def main(argv: list[str], on: RemoteMachine | None = None) -> int:
-    """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage)."""
+def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str = "") -> int:
+    """Print the merge plans and run them. Exit codes: 0, 1 (not merged), 2 (usage).
+
+    With `undoes_only`, `--undo` takes back nothing but a landing from that machine.
+    """
     args = options.parse_args(argv, USAGE)
     mistake = args.error or find_usage_error(args)
     if mistake:
@@ -132,7 +135,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
         return report_failure(f"{_PREFIX} {caller.refusal}")
     try:
         command = _MergeCommand(home, caller, args)
-        return command.undo_last_merge() if args.has_option("--undo") else command.merge_agents()
+        return command.undo_last_merge(undoes_only) if args.has_option("--undo") else command.merge_agents()
     except UnknownAgentError as error:
         return report_failure(f"{_PREFIX} {error.message}. {NO_AGENT_HINT}")
     except SotError as error:
@@ -143,7 +146,9 @@ def _merge_on_machine(machine: RemoteMachine, command: list[str]) -> int:
     from sot_tui.verbs.machines.server_merge import merge_on_machine  # noqa: PLC0415  (most users have no other machine)
 
     _, *argv = command
-    return merge_on_machine(machine, argv, options.parse_args(argv, USAGE), merge_here=main)
+    return merge_on_machine(
+        machine, argv, options.parse_args(argv, USAGE), merge_here=partial(main, undoes_only=machine.name)
+    )
 
 
 class _MergeCommand:
@@ -267,14 +272,14 @@ class _MergeCommand:
         with self._output_forwarder:
             results = self._carry_out(merges, {request.fingerprint for request in requests})
         outcomes = list(zip(merges, results, strict=True))
-        # The tasks of one pull request all have the same message, which is printed once.
-        request_messages = dict.fromkeys(result.message for result in results if result.request_branch)
-        for message in request_messages:
+        # The tasks of one pull request, or of one offer, all have the same message, which is printed once.
+        shared = [result for result in results if result.request_branch or result.is_offered]
+        for message in dict.fromkeys(result.message for result in shared):
             print_result(sanitize_line(message))
         name_branch = name_branches or len(agents) > 1
         codes = [planning_code]
         for merge, result in outcomes:
-            if not result.request_branch:
+            if result not in shared:
                 codes.append(self._report_result(merge, result, name_branch=name_branch))
         if self._args.has_option("--ask-agent") and not self._args.has_option("--dry-run"):
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
@@ -518,8 +523,8 @@ class _MergeCommand:
             except RefusedError as error:
                 report_failure(f"{_PREFIX} {error.message}")
 
-    def undo_last_merge(self) -> int:
-        return UndoCommand(self._context, self._fleet, self._args, self._ask_user_to_confirm).run()
+    def undo_last_merge(self, machine: str) -> int:
+        return UndoCommand(self._context, self._fleet, self._args, self._ask_user_to_confirm).run(machine)
 
     # -- the user and the agents ---------------------------------------------------------------------------------------
 
