@@ -10,7 +10,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.guards import ProjectGuards, compare_projects
 from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers import guards, proposing, secrets, sending
+from sot_tui.servers import guards, lfs, proposing, secrets, sending
 from sot_tui.servers.surveying import fingerprint_list
 from sot_tui.servers.values import SurveyQuestion
 from sot_tui.work import git
@@ -86,7 +86,7 @@ def _warn_of_what_git_leaves_out(machine: str, branch: ProjectBranch) -> Iterato
     if submodules:
         names = join_names_with_limit([line.rpartition(".path ")[2] for line in submodules.splitlines()], 3)
         yield warnings.warn_of_submodules(machine, names)
-    if git.run(project, "grep", "-q", "-F", "filter=lfs", branch.commit, "--", ":(glob)**/.gitattributes").ok:
+    if lfs.is_used(project, branch.commit):
         yield warnings.warn_of_lfs(machine)
     if git.read_output_or_empty(project, "config", "--type=bool", "commit.gpgsign") == "true":
         yield warnings.warn_of_signing(machine)

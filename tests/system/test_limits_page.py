@@ -53,6 +53,7 @@ from sot_tui.work.checks import changed_tests
 from sot_tui.work.merges import passed_trees
 from sot_tui.work.pulls import feedback, query
 from sot_tui.work.reviews import reviewer_run
+from sot_tui.work.untrusted import patches
 from sot_tui.work.working_copy import teardown
 
 PAGE = Path(__file__).parents[2] / "docs" / "reference" / "limits.md"
@@ -157,6 +158,7 @@ LIMITS = {
     "Messages in progress on a link": [hub.OFFERS_LIMIT],
     "Other machines": [stored.MACHINES_LIMIT],
     "Copied files sent to a server": [secrets.MAX_FILES, secrets.MAX_SECRET_BYTES],
+    "Diff of a server's work": [patches._MAX_CHARS, patches._MAX_TEXT_BYTES],
     "Reply from another machine": [untrusted.REPLY_CHARS, decoding.ENTRIES_LIMIT],
     "Open terminals per connection from another machine": [terminal_relay.CHANNELS_LIMIT],
     "Commands from other machines whose fate is remembered": [command_receipts.RECEIPTS_LIMIT],

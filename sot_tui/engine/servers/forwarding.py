@@ -40,7 +40,9 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
     link = link or sending.require_link(request.root, server.name)
     files = secrets.list_copied_files(branch.project)
     question = SurveyQuestion(link.copy, branch.name, files.sendable)
-    if not request.preview:
+    if request.preview:
+        server.require_git()  # a dry run gives the same verdict as the plan
+    else:
         sending.send_branch(server, link, branch)
         _upload_attachments(server, attachment_tags)
     survey = sending.survey_copy(server, link, question)

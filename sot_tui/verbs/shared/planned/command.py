@@ -9,6 +9,7 @@ from sot_tui.agents.prompts.prompt_file import read_prompt_file
 from sot_tui.base.errors import ExitCode, RefusedError, UsageError
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.program import shell_quote
 from sot_tui.base.text import sanitize_line, sanitize_lines
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.fleet.planned.conditions import parse_condition
@@ -110,7 +111,7 @@ def _build_command_fields(
 
 
 def _print_confirmation(planned: tuple[PlannedTask, ...], count: int, machine: str) -> None:
-    cancel = planned[-1].listed_as if planned else "NAME"
+    cancel = shell_quote(planned[-1].listed_as) if planned else "NAME"
     tasks = "task"
     if count > 1:
         cancel += " --list"
