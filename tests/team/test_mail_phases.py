@@ -17,7 +17,7 @@ from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.resuming import list_tasks_to_resume
 from sot_tui.fleet.queries.agent_names import resolve_agent
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import InboxSummary, PeerQuestion
+from sot_tui.fleet.values import InboxSummary, PeerQuestion, PromptQueue, QueuedPrompt
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import add_sibling, make_night, read
 from tests.planned.stand_ins import AGENT, EXITED, FINISHED, NOW, STARTED, make_fleet
@@ -64,6 +64,13 @@ def test_mail_does_not_resume(changes):
 def test_running_task_is_not_woken_after_a_rejection_or_a_limit(changes, is_held):
     fleet = make_night(mail=unread(NOW), **changes)
     assert bool(explain_why_mail_must_wait(fleet, read(fleet)[0], NOW)) is is_held
+
+
+def test_notice_of_mail_does_not_overtake_the_task_itself():
+    fleet = make_night(mail=unread(NOW))
+    agent, _ = read(fleet)
+    agent = agent._replace(task=agent.task._replace(prompt_id="p"), queue=PromptQueue((QueuedPrompt("p", "Tax"),)))
+    assert explain_why_mail_must_wait(fleet, agent, NOW) == "it has yet to take its task"
 
 
 def asks(asker, to):

@@ -11,6 +11,7 @@ from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import decide_phase
 from sot_tui.fleet.lifecycle.facts import collect_facts, find_offer, is_landing_from_shell
+from sot_tui.fleet.lifecycle.first_starts import awaits_first_prompt
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
@@ -80,6 +81,8 @@ def explain_why_mail_must_wait(fleet: Fleet, agent: AgentView, now: float) -> st
     """Return why mail may not start a turn of a planned task, or "" if it may."""
     if not agent.task:
         return ""
+    if awaits_first_prompt(agent):  # it would otherwise act on the mail without knowing its task
+        return "it has yet to take its task"
     status = decide_agent_phase(fleet, agent, now)
     if status.phase in {Phase.LANDING, Phase.LANDED, Phase.REJECTED} or status.cause in _FINAL_STOPS:
         return status.reason
