@@ -33,13 +33,13 @@ def describe_arrival(project: str, title: str, offer: Offer, state: targets.Targ
     updates = describe_updated_folder(state.folder, is_interrupted=state.interrupted)
     facts = (
         ("Adds", f"{pluralize(len(subjects), 'commit')}; {_describe_size(files)}"),
-        *_label_first("Look at", _point_out(runnable)),
+        *label_first("Look at", _point_out(runnable)),
         (
             "Files",
             reveal_hidden_characters(join_names_with_limit(sorted(entry.file.path for entry in files), _LISTED_FILES)),
         ),
         ("Updates", updates),
-        *_label_first("Commits", subjects[:_LISTED_COMMITS]),
+        *label_first("Commits", subjects[:_LISTED_COMMITS]),
         ("", f"and {unlisted:,} more" if unlisted > 0 else ""),
     )
     return Arrival(
@@ -70,5 +70,5 @@ def _point_out(runnable: dict[str, str]) -> list[str]:
     return [heading, *(reveal_hidden_characters(f"{path} ({kind})") for path, kind in runnable.items())]
 
 
-def _label_first(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
+def label_first(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
     return [("" if at else label, line) for at, line in enumerate(filter(None, lines))]

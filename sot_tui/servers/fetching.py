@@ -78,7 +78,7 @@ class FetchedOffer:
         kind = "the new branch " if self._is_new_branch else ""
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
         arrived = arrival.describe_arrival(self._project, title, offer, state)
-        weaker = (("Weaker", problem) for problem in plan_warnings.list_weaker_guards(self._server, self._link))
+        weaker = arrival.label_first("Weaker", plan_warnings.list_weaker_guards(self._server, self._link))
         return arrived._replace(facts=(*self._describe_start(), *weaker, *arrived.facts))
 
     def land(self, shown_commit: str) -> str:
