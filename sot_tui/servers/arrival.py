@@ -23,7 +23,9 @@ _LISTED_COMMITS = 50
 _LISTED_FILES = 12
 
 
-def describe_arrival(project: str, title: str, offer: Offer, state: targets.TargetCheckout) -> Arrival:
+def describe_arrival(
+    project: str, title: str, offer: Offer, state: targets.TargetCheckout, weaker_guards: Sequence[str] = ()
+) -> Arrival:
     """Raises SotError or OSError."""
     runnable = runnable_changes.classify_changes(state.folder or project, offer.old, offer.new)
     files = patches.read_file_diffs(project, offer.old, offer.new, runnable)
@@ -33,13 +35,14 @@ def describe_arrival(project: str, title: str, offer: Offer, state: targets.Targ
     updates = describe_updated_folder(state.folder, is_interrupted=state.interrupted)
     facts = (
         ("Adds", f"{pluralize(len(subjects), 'commit')}; {_describe_size(files)}"),
-        *label_first("Look at", _point_out(runnable)),
+        *_label_first("Look at", _point_out(runnable)),
+        *_label_first("Weaker", weaker_guards),
         (
             "Files",
             reveal_hidden_characters(join_names_with_limit(sorted(entry.file.path for entry in files), _LISTED_FILES)),
         ),
         ("Updates", updates),
-        *label_first("Commits", subjects[:_LISTED_COMMITS]),
+        *_label_first("Commits", subjects[:_LISTED_COMMITS]),
         ("", f"and {unlisted:,} more" if unlisted > 0 else ""),
     )
     return Arrival(
@@ -70,5 +73,5 @@ def _point_out(runnable: dict[str, str]) -> list[str]:
     return [heading, *(reveal_hidden_characters(f"{path} ({kind})") for path, kind in runnable.items())]
 
 
-def label_first(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
+def _label_first(label: str, lines: Iterable[str]) -> list[tuple[str, str]]:
     return [("" if at else label, line) for at, line in enumerate(filter(None, lines))]

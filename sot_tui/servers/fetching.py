@@ -77,9 +77,9 @@ class FetchedOffer:
         state = self._inspect_checkout()
         kind = "the new branch " if self._is_new_branch else ""
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
-        arrived = arrival.describe_arrival(self._project, title, offer, state)
-        weaker = arrival.label_first("Weaker", plan_warnings.list_weaker_guards(self._server, self._link))
-        return arrived._replace(facts=(*self._describe_start(), *weaker, *arrived.facts))
+        weaker = plan_warnings.list_weaker_guards(self._server, self._link)
+        arrived = arrival.describe_arrival(self._project, title, offer, state, weaker)
+        return arrived._replace(facts=(*self._describe_start(), *arrived.facts))
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""

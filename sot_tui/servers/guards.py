@@ -11,7 +11,7 @@ import re
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.planned.guards import ProjectGuards
+from sot_tui.fleet.planned.guards import ProjectGuards, RefusingHook
 from sot_tui.servers import settings
 from sot_tui.work import git, project as projects
 from sot_tui.work.merges import hooks
@@ -42,22 +42,27 @@ def read_guards_of_copy(folder: str, copy: ProjectCopy) -> ProjectGuards:
     )
 
 
-def _list_hooks(project: str) -> tuple[tuple[str, str], ...]:
+def _list_hooks(project: str) -> tuple[RefusingHook, ...]:
     if not git.run(project, "rev-parse", "-q", "--verify", "HEAD").ok:  # a copy that has no branch yet
         return ()
     config = dict(projects.read_git_config(project))
     present = hooks.find_hooks(project, git.find_common_git_folder(project), config, "HEAD", ())
-    return tuple((hook.name, _digest_hook(hook)) for hook in present if hook.name in _REFUSING_HOOKS)
+    return tuple(_describe_hook(hook) for hook in present if hook.name in _REFUSING_HOOKS)
 
 
-def _digest_hook(hook: hooks.GitHook) -> str:
+def _describe_hook(hook: hooks.GitHook) -> RefusingHook:
     if hook.command:
-        text = os.fsencode(hook.command)
-    elif hook.path.startswith("./"):  # it is tracked, so a task runs the version of its own branch
-        text = os.fsencode(hook.path)
-    else:
-        try:
-            text = _OWN_INTERPRETER.sub(b"", Disk().read_with_size_limit(hook.path, _HOOK_BYTES))
-        except OSError:
-            return os.urandom(8).hex()  # it then equals no other hook
+        return RefusingHook(hook.name, _digest(os.fsencode(hook.command)), hook.command)
+    if hook.path.startswith("./"):  # it is tracked, so a task runs the version of its own branch
+        return RefusingHook(hook.name, _digest(os.fsencode(hook.path)), hook.path.removeprefix("./"))
+    try:
+        script = Disk().read_with_size_limit(hook.path, _HOOK_BYTES)
+    except OSError:
+        return RefusingHook(hook.name, os.urandom(8).hex())  # it then equals no other hook
+    runs_pre_commit = hook.name == "pre-commit" and _OWN_INTERPRETER.search(script)
+    command = "pre-commit run" if runs_pre_commit else ""
+    return RefusingHook(hook.name, _digest(_OWN_INTERPRETER.sub(b"", script)), command)
+
+
+def _digest(text: bytes) -> str:
     return hashlib.sha256(text).hexdigest()

@@ -9,6 +9,8 @@ import pytest
 
 from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
+from sot_tui.fleet.planned.guards import ProjectGuards, compare_projects
+from sot_tui.servers.guards import read_own_guards
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.compat.release import install
@@ -40,10 +42,10 @@ OFFENCES = [guard.offence for guard in GUARDS.values()]
 REFUSED_BY_CHECK = {f"touch-{name}": "passed" if name == "key" else "failed" for name in OFFENCES}
 
 
-def install_hook(repository):
+def install_hook(repository, script=HOOK):
     hook = repository / ".git/hooks/pre-commit"
     hook.parent.mkdir(exist_ok=True)
-    hook.write_text(HOOK)
+    hook.write_text(script)
     hook.chmod(0o755)
 
 
@@ -60,10 +62,10 @@ def guarded(pair):
     return pair
 
 
-def plan_in_terminal(pair, *questions):
-    """Plan on the server, agree to exactly these questions, and return all that was shown."""
+def run_in_terminal(pair, *questions, words=("plan", "TODO.md")):
+    """Run a command for the server, agree to exactly these questions, and return all that was shown."""
     command = str(pair.night.machine.commands / "sot-tui")
-    arguments = ["--on", "atlas", "plan", "TODO.md"]
+    arguments = ["--on", "atlas", *words]
     shown = ""
     with pexpect.spawn(
         command, arguments, cwd=pair.project, env=dict(os.environ), timeout=90, encoding="utf-8"
@@ -104,7 +106,7 @@ def test_sent_plan_warns_of_each_weaker_guard_and_again_before_the_landing(guard
 
 def test_sent_plan_refuses_each_offence_once_the_user_has_agreed_to_equal_guards(guarded):
     install_hook(guarded.copy)
-    shown = plan_in_terminal(guarded, "Also send .env to atlas?", "Use these settings on atlas?", "Go ahead?")
+    shown = run_in_terminal(guarded, "Also send .env to atlas?", "Use these settings on atlas?", "Go ahead?")
     assert "Yours replaces `true`" in shown
     assert [name for name, guard in GUARDS.items() if guard.warning in shown] == [], shown
     guarded.there.wait_for(**REFUSED_BY_CHECK)
@@ -128,13 +130,50 @@ def test_landing_says_that_the_check_has_changed_since_the_offer(pair):
     assert "and yours is `make stricter`" in str(pair.ask("fetch_offer")["arrival"]["facts"])
 
 
+def test_merge_offers_to_approve_a_check_that_has_changed_since_the_evening(pair):
+    pair.write_list("one")
+    run_in_terminal(pair, "Go ahead?", "Also send .env to atlas?", "Use these settings on atlas?")
+    pair.there.wait_for(**{"touch-one": "passed"})
+    git(pair.project, "config", "sot-tui.check", "test ! -e one")
+    assert "check is not approved on atlas" in pair.merge("--passed", code=1)
+    run_in_terminal(pair, "Use these settings on atlas?", words=("merge", "--passed"))
+    pair.there.wait_for(**{"touch-one": "failed"})
+    assert pair.list_files() == set()
+
+
+def test_work_for_two_branches_lands_one_branch_at_a_time(pair):
+    pair.finish_night("one")
+    git(pair.project, "switch", "-qc", "feature")
+    pair.finish_night("two")
+    assert "Merge it once the work for main is fetched" in pair.merge("--passed", code=1)
+    assert (pair.list_files("main"), pair.list_files("feature")) == ({"one"}, set())
+    pair.merge("--passed")
+    assert pair.list_files("feature") == {"two"}
+
+
+@pytest.mark.parametrize(
+    ("script", "check", "is_warned_of"),
+    [
+        ("INSTALL_PYTHON=/bin/python\n", "make test && pre-commit run -a", False),
+        ("INSTALL_PYTHON=/bin/python\n", "make test", True),
+        (HOOK, "make test && pre-commit run -a", True),
+    ],
+)
+def test_hook_is_not_warned_of_if_the_check_runs_it(tmp_path, script, check, is_warned_of):
+    git(tmp_path, "init", "-q")
+    git(tmp_path, "-c", "user.name=Test", "-c", "user.email=test@example.org", "commit", "-qm", "A", "--allow-empty")
+    install_hook(tmp_path, script)
+    in_copy = ProjectGuards(settings=(("check", check),))
+    assert bool(list(compare_projects(read_own_guards(str(tmp_path)), in_copy, "atlas"))) is is_warned_of
+
+
 def test_project_that_was_never_set_up_is_asked_about_once_for_both_machines(pair):
     git(pair.project, "config", "--remove-section", "sot-tui")
     pair.commit("Makefile", "test:\n\ttest -e .env\n")
     pair.write_list("one", "two")
     assert "atlas will lack your ignored .env" in pair.plan("--dry-run")
 
-    shown = plan_in_terminal(pair, "here and on atlas?", "Go ahead?", "Also send .env to atlas?", "Go ahead?")
+    shown = run_in_terminal(pair, "here and on atlas?", "Go ahead?", "Also send .env to atlas?", "Go ahead?")
     assert "not approved" not in shown
     pair.there.wait_for(**{"touch-one": "passed", "touch-two": "passed"})
     assert git(pair.project, "config", "sot-tui.check") == git(pair.copy, "config", "sot-tui.check") == "make test\n"

@@ -84,6 +84,7 @@ def test_plan_cannot_start_here_while_the_server_is_being_asked(pair, window):
     gate = pair.atlas.folder / "open"
     pair.atlas.set_login(f'sh -c \'until [ -e {gate} ]; do sleep 0.1; done; exec sh -c "$0"\' "$1"')
     window.press("@")
+    window.wait_for_text("atlas, once it has answered")
     reply(window, "Asking atlas", "y")
     gate.touch()
     reply(window, "Send shop to this folder on atlas?", "n")

@@ -159,6 +159,7 @@ def test_plan_names_what_the_server_lacks(pair):
     (pair.atlas.home / ".claude").mkdir(exist_ok=True)
     (pair.atlas.home / ".claude/.credentials.json").write_text("{}")
     assert "logged in" not in pair.plan("--dry-run")
+    assert "On atlas: robin was not found" in pair.plan("--dry-run", "--agent", "robin", code=1)
     (pair.atlas.home / ".local/bin/claude").unlink()
     assert "On atlas: claude was not found" in pair.plan("--dry-run", code=1)
 

@@ -17,7 +17,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned.warnings import servers as server_warnings
 from sot_tui.fleet.planned.warnings.guards import OTHER_SETTINGS
-from sot_tui.fleet.planned.warnings.project import BASE_FAILS, FILES, NOT_APPROVED, SETUP
+from sot_tui.fleet.planned.warnings.project import BASE_FAILS, BASE_LACKS, FILES, NOT_APPROVED, SETUP
 from sot_tui.servers import links, plan_warnings, proposing, secrets, sending
 from sot_tui.servers.values import SurveyQuestion
 
@@ -60,6 +60,8 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
         sending.survey_copy(server, link, question)  # so that a plan here knows these lines
     own_warnings = (*plan_warnings.warn_of_copy(server, branch, files, survey), *_warn_of_files(draft))
     superseded = {FILES.topic} if is_current else {FILES.topic, BASE_FAILS.topic}
+    if not survey.commits:  # the server has judged another branch in place of this one
+        superseded.add(BASE_LACKS.topic)
     warnings = (*own_warnings, *(warning for warning in plan.warnings if warning.topic not in superseded))
     if any(map(OTHER_SETTINGS.covers, own_warnings)):  # they name the commands that were sent and not approved
         warnings = tuple(warning for warning in warnings if warning not in NOT_APPROVED)

@@ -172,12 +172,16 @@ class PlanDialog(PlanView[str | Unplanned]):
             if name is None:
                 return
             request = replace(self.request, machine=name)
+            self._asked_server = name
+            self._redraw()
             with self.showing_refusal():
                 if not name or await places.prepare_server(self, request, self.show_step):
                     await self.preview(request)
         finally:
             self._is_changing_machine = False
-            self.update_key_hint_line()
+            self._asked_server = ""
+            if self.is_open:
+                self._redraw()
 
     def action_time_limit(self) -> None:
         self.show_plan(corrections.choose_next_time_limit(self.request), self.plan)

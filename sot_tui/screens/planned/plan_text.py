@@ -74,13 +74,17 @@ def describe_waits(plan: TaskPlan, reading: ListReport, now: float) -> dict[List
 
 
 def list_settings(
-    request: PlanTasks, plan: TaskPlan, reading: ListReport, servers: Sequence[str] = ()
+    request: PlanTasks, plan: TaskPlan, reading: ListReport, servers: Sequence[str] = (), asked_server: str = ""
 ) -> list[tuple[str, str]]:
-    """Return the label and the description of each setting that applies to this plan."""
+    """Return the label and the description of each setting that applies to this plan.
+
+    `asked_server` is the one whose plan is about to replace this one.
+    """
     agents = plan.agents or (TaskAgent(request.agent, arguments=request.arguments or (), mode=request.mode),)
     settings = [("Agent", describe_agents(agents, request.shared_with))]
     if servers:
-        settings.insert(0, ("Machine", _describe_machine(request, plan, servers)))
+        machine = f"{asked_server}, once it has answered" if asked_server else _describe_machine(request, plan, servers)
+        settings.insert(0, ("Machine", machine))
     if plan.base:
         settings.append(("Base", plan.base))
     if request.source:

@@ -85,6 +85,8 @@ class PlanView(YesNoDialog[T]):
         """For each line that is a task, in the plan's order: what it waits for, or "" if it starts at once."""
         self._clone_warnings: tuple[PlanWarning, ...] = ()
         """What a server's own folder lacks of the project here. Its engine cannot know that."""
+        self._asked_server = ""
+        """The server whose plan is about to replace this one."""
         self._error = ""
         self._shown_issue: tuple[int, str] | None = None
         """The issue whose quotation is in the viewer. Only what the user has been shown is added to a task."""
@@ -230,7 +232,9 @@ class PlanView(YesNoDialog[T]):
         width = self.usable_width(self.MAX_WIDTH)
         # With the cursor in a proposal's text, the settings and the note give their rows to it.
         is_reading = isinstance(self._selected, QuotedLine)
-        settings = [] if is_reading else plan_text.list_settings(self.request, self.plan, self.reading, self._servers)
+        settings = []
+        if not is_reading:
+            settings = plan_text.list_settings(self.request, self.plan, self.reading, self._servers, self._asked_server)
         head = plan_text.format_settings(settings, width, is_compact=False)
         remarks = self._wrap_remarks(width - _ROW_MARGIN_CELLS)
         lines = self.reading.lines if self._shows_earlier_lines else fold_earlier_lines(self.reading.lines)

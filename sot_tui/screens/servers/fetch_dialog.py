@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from sot_tui.servers.arrival_values import Arrival
 
 _LABEL_CELLS = 9
+_SCROLLBAR_CELLS = 2
 _MAX_FACT_LINES = 6
 _FRAME_ROWS = 9
 """The rows of the window that the facts and the status never get."""
@@ -46,7 +47,7 @@ _CHANGES = actions.find_action(KeyContext.AGENTS, "changes")._replace(help="Read
 _REMEDIES = {
     Remedy.RETRY: ("reload", "look again"),
     Remedy.NEW_BRANCH: ("target", "put it on a new branch"),
-    Remedy.WITHDRAW: ("undo", "withdraw it, and land it without those files"),
+    Remedy.WITHDRAW: ("undo", "withdraw it, and then merge all but the task that has those files"),
 }
 _OWN_LABELS = {"back": "later", "target": "new branch", "undo": "withdraw"}
 
@@ -103,7 +104,7 @@ class FetchDialog(YesNoDialog[None]):
         if not self.is_open:
             return
         arrival = self._arrival
-        width = self.usable_width(self.MAX_WIDTH) - 1
+        width = self.usable_width(self.MAX_WIDTH) - _SCROLLBAR_CELLS
         title = f"{arrival.title}?" if arrival else f"The work on {self.machine_state.name}"
         self.set_widget_line("fetch-title", title, "b")
         facts = arrival.facts if arrival else ()

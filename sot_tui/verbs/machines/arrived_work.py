@@ -32,10 +32,11 @@ def confirm_arrival(link: Link, arrival: Arrival, *, may_ask: bool) -> None:
 
 
 def _describe_remedy(link: Link, remedy: Remedy) -> str:
+    undo = f"sot-tui --on {link.machine} merge --undo"
     advice = {
         Remedy.RETRY: "run this again to land it",
         Remedy.NEW_BRANCH: "run this again with --into NAME to put it on a new branch",
-        Remedy.WITHDRAW: f"run `sot-tui --on {link.machine} merge --undo`, and land it without those files",
+        Remedy.WITHDRAW: f"run `{undo}`, and then merge all but the task that has those files",
     }
     return f"The work waits on {link.machine}; {advice[remedy]}"
 

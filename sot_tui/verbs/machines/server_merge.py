@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 
 from sot_tui.base.errors import ExitCode, RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -15,6 +16,8 @@ from sot_tui.verbs.machines import copy_links, sent_projects
 from sot_tui.verbs.machines.arrived_work import confirm_arrival, undo_landing_of_server
 from sot_tui.verbs.machines.on_machine import run_on_remote_machine
 from sot_tui.verbs.shared.console import print_result, print_stderr
+from sot_tui.verbs.shared.planned import project_question
+from sot_tui.verbs.shared.planned.connection import PlanConnection
 from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells
 from sot_tui.verbs.worktree.merge_plan_text import print_plan
 from sot_tui.verbs.worktree.merge_usage import SELECTING_OPTIONS
@@ -94,6 +97,7 @@ class _ServerMerge:
             return self._run_there()
         for _ in range(_MAX_LANDINGS):
             sent_projects.send_targets(self._server, self._link, self._target, may_ask=self._may_ask)
+            self._settle_commands()
             earlier = self._read_offer()
             code = self._run_there()
             offer = self._read_offer()
@@ -104,6 +108,20 @@ class _ServerMerge:
             if self._fetch():
                 return code
         raise RefusedError("The branch here keeps moving, so nothing has landed. Try again")
+
+    def _settle_commands(self) -> None:
+        """Sending may have given the copy a new check, which does not run after a turn until it is approved."""
+        link = self._link
+        with closing(PlanConnection(self._server.home, self._machine)) as connection:
+            is_approved = project_question.is_check_approved(connection, link.copy)
+            if self._may_ask and not is_approved:
+                project_question.settle_copy(connection, link.project, link.copy, link.machine, agreed=None)
+                is_approved = project_question.is_check_approved(connection, link.copy)
+        if not is_approved:
+            print_stderr(
+                f"note: the project's check is not approved on {link.machine}, so its tasks count as not checked. "
+                "In a terminal and without --yes, this offers to approve it"
+            )
 
     def _run_there(self) -> int:
         return run_on_remote_machine(self._machine, ["merge", *self._argv], self._link.copy)
@@ -117,12 +135,14 @@ class _ServerMerge:
     def _refuse_if_deleted(self, targets: Sequence[str]) -> None:
         """Refuse if all of `targets` were deleted here. The server gets no other branch unless the user names it."""
         deleted = {branch.name for branch in gone_branches.list_deleted_branches(self._link)}
-        if targets and deleted.issuperset(targets):
-            existing = refs.find_default_branch(GitReader(self._link.project)) or "BRANCH"
-            raise RefusedError(
-                f"The tasks started from {targets[0]}, which was deleted here. "
-                f"Add `--into {existing}` to land only their own changes there, or `--into NAME` for a new branch"
-            )
+        gone = [target for target in targets if target in deleted]
+        if not gone:
+            return
+        existing = refs.find_default_branch(GitReader(self._link.project)) or "BRANCH"
+        advice = f"Add `--into {existing}` to land only their own changes there, or `--into NAME` for a new branch"
+        if len(gone) == len(targets):
+            raise RefusedError(f"The tasks started from {gone[0]}, which was deleted here. {advice}")
+        print_stderr(sanitize_line(f"note: some tasks started from {gone[0]}, which was deleted here. {advice}", 600))
 
     def _fetch(self) -> bool:
         """Show what has arrived, ask, and land it. Return False if it has to land again on the server first."""

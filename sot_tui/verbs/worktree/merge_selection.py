@@ -62,7 +62,7 @@ class ProjectTasks:
         unfinished = [check for check in checks if check.repository == self._common and not check.is_final]
         if unfinished:
             noun = "tasks" if len(unfinished) > 1 else "task"
-            _report_left_out(f"{len(unfinished)} {noun} whose check has not ended")
+            _report_left_out(f"{len(unfinished)} {noun} whose check has not ended; run this again when it has")
         return list_passed_tasks(self._fleet, self._common, self._now)
 
     def _list_accepted(self) -> list[AgentView]:

@@ -47,7 +47,22 @@ def land_tasks(context: MergeContext, tasks: Sequence[MergeTask], builds: int = 
 
     If a target moves during the check, its landing starts again, up to `builds` times in all. Failures are returned.
     """
-    return _run_for_each_target(tasks, lambda group: _Landing(context, group).land(builds))
+    offered_targets: dict[str, str] = {}
+
+    def land(group: list[MergeTask]) -> list[MergeResult]:
+        plan = group[0].plan
+        # A copy has one offer at a time, so a second would replace the first before home has seen it.
+        if plan.home_machine and plan.common in offered_targets:
+            message = (
+                f"Its target is {plan.target}. Merge it once the work for {offered_targets[plan.common]} is fetched"
+            )
+            return [MergeResult(ok=False, message=message, failure=MergeFailureReason.BLOCKED)] * len(group)
+        results = _Landing(context, group).land(builds)
+        if any(result.is_offered for result in results):
+            offered_targets[plan.common] = plan.target
+        return results
+
+    return _run_for_each_target(tasks, land)
 
 
 def rehearse_tasks(

@@ -33,7 +33,10 @@ _NAMES = {
     "read by agents": (
         r"(agents?|skill)(\.\w+)?\.md|.*\.(instructions|prompt|agent)\.md|\.?(mcp|hooks)\.jsonc?|tui\.toml"
     ),
-    "CI": r"ci|jenkinsfile.*|(action|.*pipelines?|.*-ci|appveyor|cloudbuild|buildspec|codemagic|bitrise)\.ya?ml",
+    "CI": (
+        r"\.github|\.circleci|ci|jenkinsfile.*"
+        r"|(action|.*pipelines?|.*-ci|appveyor|cloudbuild|buildspec|codemagic|bitrise)\.ya?ml"
+    ),
     "installed package": r"node_modules|venv|site-packages",
     # Editors, shells and most other tools keep their settings under a name that starts with a dot.
     "tool settings": r"\.(?!(gitignore|dockerignore|editorconfig|env\.example|env\.sample)$).*",

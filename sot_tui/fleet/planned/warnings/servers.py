@@ -65,7 +65,7 @@ def warn_of_submodules(machine: str, names: str) -> PlanWarning:
 
 def warn_of_lfs(machine: str) -> PlanWarning:
     problem = f"Files in Git LFS are not sent, so {machine} has only their pointers"
-    return PlanWarning(SERVER_LACKS.topic, problem, "Plan here the tasks that read or change them")
+    return PlanWarning(SERVER_LACKS.topic, problem, "Plan here the tasks that read, change or add such files")
 
 
 def warn_of_signing(machine: str) -> PlanWarning:

@@ -1,4 +1,7 @@
-"""Asks, before a plan, what a project's worktrees need. Its commands are approved exactly as they are printed."""
+"""Asks, before a plan or a server's landing, what a project's worktrees need.
+
+Its commands are approved exactly as they are printed.
+"""
 
 from __future__ import annotations
 
@@ -49,11 +52,17 @@ def settle_copy(connection: PlanConnection, folder: str, copy: str, machine: str
     question = there.prefer(own)
     if question.proposed == agreed:
         _save(connection, copy, agreed)
-    elif own.is_new:  # the user has just declined these very proposals
+    elif own.is_new:  # there is nothing of the user's to offer, or they have just declined these very proposals
         return
     elif _is_open(there) or question.proposed != there.proposed:
         _print_question(f"For the project's copy on {machine} (the check decides whether a task has passed):", question)
         _ask_and_save(connection, copy, question.proposed, f"Use these settings on {machine}?")
+
+
+def is_check_approved(connection: PlanConnection, folder: str) -> bool:
+    """Return True also if that is unknown, since the next step then says what is wrong."""
+    question = _read_question(connection, folder)
+    return question is None or question.is_check_approved
 
 
 def _read_question(connection: PlanConnection, folder: str) -> ProjectQuestion | None:
