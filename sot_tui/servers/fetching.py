@@ -16,7 +16,7 @@ from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warni
 from sot_tui.servers.arrival_values import Arrival
 from sot_tui.servers.values import INCOMING_REFS, SurveyQuestion
 from sot_tui.work import git
-from sot_tui.work.merges import locking, plan as plans, records, target as targets
+from sot_tui.work.merges import fast_forward, locking, plan as plans, records, target as targets
 from sot_tui.work.untrusted.values import Remedy
 
 if TYPE_CHECKING:
@@ -159,7 +159,7 @@ class FetchedOffer:
             raise RefusedError(f"{moved} has moved meanwhile, so nothing has landed")
         state = self._inspect_checkout()
         if state.interrupted and not state.blocker:
-            moving.undo_interrupted_move(state.folder)
+            fast_forward.undo_interrupted_fast_forward(state.folder)
             state = self._inspect_checkout()
         if state.blocker:
             raise RefusedError(state.blocker)

@@ -16,7 +16,7 @@ from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.servers.values import Secrets
+from sot_tui.servers.values import Secrets  # noqa: TC001  (decoding uses it)
 from sot_tui.wire.machines import stored
 
 if TYPE_CHECKING:
@@ -34,7 +34,9 @@ class Link(NamedTuple):
     """The copy's real path there."""
     branches: tuple[str, ...] = ()
     """Those that the user has sent. A server that names any other must neither get it nor land on it."""
-    declined_secrets: Secrets = Secrets()
+    has_offered_secrets: bool = False
+    """Set by release 0.7, which did not record which were declined."""
+    declined_secrets: Secrets | None = None
     """Those that the user chose not to send. They are not offered again unasked."""
     commits: Mapping[str, str] = MappingProxyType({})
     """Where each branch was when it was last sent. Git forgets that once the branch is deleted."""

@@ -26,17 +26,12 @@ def inspect_checkout(
         blocker = f"This work adds content for Git LFS, which sot-tui cannot bring from a server: {names}"
         return targets.TargetCheckout(blocker=blocker, remedy=Remedy.WITHDRAW)
     if is_new:
-        is_taken = plans.read_branch_tip(project, branch)
-        return targets.TargetCheckout(blocker=f"There is a branch {branch} already" if is_taken else "")
+        return targets.TargetCheckout()
     repo = plans.find_repository(project)
     if unsafe := targets.find_unsafe_checkout(repo, branch, offer.old, offer.new):
         return unsafe
     changes = inspection.list_changed_paths(project, offer.old, offer.new)
     return targets.inspect_target_checkout(repo, branch, changes, context.list_occupants())
-
-
-def undo_interrupted_move(folder: str) -> None:
-    fast_forward.undo_interrupted_fast_forward(folder)
 
 
 def move_branch(project: str, record: records.MergeRecord, folder: str, *, is_new: bool) -> None:

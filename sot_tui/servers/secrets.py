@@ -64,6 +64,8 @@ def find_lacking_secrets(home: CommHome, files: CopiedFiles, survey: Survey) -> 
 
 def were_declined(link: Link, lacking: Secrets) -> bool:
     declined = link.declined_secrets
+    if declined is None:
+        return link.has_offered_secrets
     is_phone_new = lacking.has_phone and not declined.has_phone
     return set(declined.files).issuperset(lacking.files) and not is_phone_new
 

@@ -123,6 +123,28 @@ def test_declined_secret_is_not_offered_again_but_a_new_one_is(pair):
     assert not pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
 
 
+def test_secrets_that_were_offered_by_release_0_7_are_not_offered_again(pair):
+    pair.send_project()
+    (file,) = pair.night.machine.folder.rglob("servers.json")
+    stored = json.loads(file.read_text())
+    stored["links"] = [
+        {key: link[key] for key in ("project", "machine", "copy", "branches")} for link in stored["links"]
+    ]
+    stored["links"][0]["has_offered_secrets"] = True
+    file.write_text(json.dumps(stored))
+    assert pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
+
+
+def test_unapproved_check_that_only_the_server_has_is_still_warned_of(pair):
+    git(pair.project, "config", "--unset", "sot-tui.check")
+    assert pair.ask("send_project", folder="~/shop")["good"]
+    git(pair.copy, "config", "sot-tui.check", "make there")
+    pair.write_list("one")
+    plan = pair.plan("--dry-run")
+    assert "The check is not approved" in plan
+    assert plan.count("not approved") == 2  # and the set-up, once
+
+
 def test_landing_says_that_the_check_has_changed_since_the_offer(pair):
     pair.finish_night("one")
     pair.offer()

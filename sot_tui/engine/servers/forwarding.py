@@ -16,9 +16,8 @@ from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_com
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.client import TaskPlan
 from sot_tui.fleet.planned.warnings import servers as server_warnings
-from sot_tui.fleet.planned.warnings.guards import OTHER_SETTINGS
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS, BASE_LACKS, FILES, NOT_APPROVED, SETUP
-from sot_tui.servers import links, plan_warnings, proposing, secrets, sending
+from sot_tui.servers import guards, links, plan_warnings, proposing, secrets, sending
 from sot_tui.servers.values import SurveyQuestion
 
 if TYPE_CHECKING:
@@ -63,8 +62,10 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
     if not survey.commits:  # the server has judged another branch in place of this one
         superseded.add(BASE_LACKS.topic)
     warnings = (*own_warnings, *(warning for warning in plan.warnings if warning.topic not in superseded))
-    if any(map(OTHER_SETTINGS.covers, own_warnings)):  # they name the commands that were sent and not approved
-        warnings = tuple(warning for warning in warnings if warning not in NOT_APPROVED)
+    if survey.guards:  # the comparison has named each of home's commands that is not approved there
+        own_settings = guards.read_own_guards(branch.project).settings
+        repeated = [NOT_APPROVED.get(key) for key, value in own_settings if value]
+        warnings = tuple(warning for warning in warnings if warning not in repeated)
     if plan.base and not is_current:
         unsent = pluralize(proposing.count_unsent_commits(branch, survey), "new commit")
         plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")

@@ -36,7 +36,8 @@ CHECK_NOT_APPROVED = PlanWarning(
     CHECK.topic, "The check is not approved, so nothing is tested, and no task that waits for another starts"
 )
 TEARDOWN_NOT_APPROVED = PlanWarning(CHECK.topic, "The teardown command is not approved, so every check is refused")
-NOT_APPROVED = (SETUP_NOT_APPROVED, CHECK_NOT_APPROVED, TEARDOWN_NOT_APPROVED)
+NOT_APPROVED = {"setup": SETUP_NOT_APPROVED, "check": CHECK_NOT_APPROVED, "teardown": TEARDOWN_NOT_APPROVED}
+"""By the field of `ProjectRecipe`."""
 NO_CHECK = PlanWarning(
     CHECK.topic, "The project has no check, so nothing is tested, even before another task builds on it"
 )
