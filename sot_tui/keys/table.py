@@ -879,6 +879,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.CLEAR_LOCK, "previous_button", ("left",), "", "Go to the button on the left."),
     UserAction(KeyContext.CLEAR_LOCK, "next_button", ("right",), "", "Go to the button on the right."),
+    UserAction(KeyContext.HELP, "search", ("slash",), "", "Search the help, in your own words.", gives_way=True),
     UserAction(KeyContext.HELP, "next_view", ("tab",), "", "Show all keys, or the everyday ones.", gives_way=True),
     UserAction(KeyContext.HELP, "back", ("escape", "question_mark", "f1", "enter", "q"), "close", "Close the help."),
     UserAction(KeyContext.FILTER, "accept", ("enter",), "keep filter", "Keep the filter, and go to the list."),

@@ -567,12 +567,4 @@ class SotApp(PatchedApp):
 
         screen = self.screen
         if isinstance(screen, BaseScreen) and screen.KEY_CONTEXT is not KeyContext.HELP:
-            help_screen = HelpScreen(
-                self.machine_state,
-                screen.active_context,
-                screen.get_symbol_legend(),
-                states=screen.shows_agent_states(),
-                listed=screen.list_actions(),
-                context_words=screen.describe_context(),
-            )
-            self.push_screen(help_screen)
+            self.push_screen(HelpScreen(screen))

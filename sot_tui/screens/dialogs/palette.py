@@ -1,4 +1,4 @@
-"""The command palette: fuzzy search over the current screen's actions and all agents.
+"""The command palette: a search over the actions and all agents.
 
 Like the key hints and the help, it is generated from the action table. An unavailable action is still listed, with the
 reason, which is also shown if it is chosen. Names and summaries are untrusted, so they are never passed as plain
@@ -7,16 +7,17 @@ strings, which Textual's palette would parse as markup.
 
 from __future__ import annotations
 
-import math
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 from textual.content import Content
 
+from sot_tui.keys.search import Searchable, rank
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import BaseScreen, Dialog
+from sot_tui.screens.dialogs import findable
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.widgets.top_bar import TopBar
@@ -27,12 +28,7 @@ if TYPE_CHECKING:
     from textual.app import App, ComposeResult
 
     from sot_tui.screens.window_state import MachineState
-_DESCRIPTION_MATCH_SCORE = 0.01
-"""Score of a match in the description; lower than that of any match in a name."""
-_NAMES = {"compose": "new message", "broadcast": "to all", "open_settings": "Open settings"}
-"""Display names for actions that have no key hint label and whose internal name is unsuitable."""
-_FULL_NAMES = {(KeyContext.AGENTS, "merge"): "commit or merge", (KeyContext.CHANGES, "merge"): "commit or merge"}
-"""Display names for actions whose key hint depends on the agent, so that either word finds them."""
+
 MAX_INITIAL_AGENTS = 60
 """Maximum number of agents listed before anything is typed; about as many as one user runs."""
 
@@ -41,7 +37,9 @@ class DashboardPalette(CommandPalette):
     """Textual's command palette with the dashboard's top bar above it."""
 
     def __init__(self, machine_state: MachineState) -> None:
-        super().__init__([ActionAndAgentProvider], placeholder="Find an action or an agent …", id="--command-palette")
+        super().__init__(
+            [ActionAndAgentProvider], placeholder="Say what you want to do, or name an agent …", id="--command-palette"
+        )
         self._top = TopBar(machine_state, lambda: False)
 
     def compose(self) -> ComposeResult:
@@ -55,63 +53,43 @@ class _PaletteEntry(NamedTuple):
     name: str
     run: Callable[[], None]
     description: str
+    searchable: Searchable
     is_refused: bool = False
 
 
 class ActionAndAgentProvider(Provider):
-    """Supplies the palette with the current screen's actions and the agents to jump to."""
+    """Supplies the palette with the actions and the agents to jump to."""
 
     async def discover(self) -> Hits:
-        """List the actions and then the agents, with unavailable actions last."""
+        """List the current screen's actions and then the agents, with unavailable actions last."""
         # Textual sorts hits by their hidden text, so number them to keep this order.
         entries = sorted(self._iter_entries(MAX_INITIAL_AGENTS), key=lambda entry: entry.is_refused)
-        for number, (name, run, description, _) in enumerate(entries):
-            yield DiscoveryHit(
-                _format_palette_entry(show.make_sanitized_content(name), description), run, f"{number:05}"
-            )
+        for number, entry in enumerate(entries):
+            label = show.make_sanitized_content(entry.name)
+            yield DiscoveryHit(_format_palette_entry(label, entry.description), entry.run, f"{number:05}")
 
     async def search(self, query: str) -> Hits:
-        """Yield fuzzy matches on names and, with a lower score, substring matches on descriptions."""
-        matcher = self.matcher(query)
-        screen = self.screen
-        context = screen.active_context if isinstance(screen, BaseScreen) else KeyContext.EVERYWHERE
-        # Settings and messages call an action by its name, which may differ from its label.
-        named = [
-            _format_action_name_and_keys(action)
-            for action in _list_actions(actions.actions_for_context(context))
-            if action.name == query.strip()
-        ]
-        for name, run, description, _ in self._iter_entries(None):
-            score, offsets = matcher.fuzzy_search.match(query, name)
-            # An action's exact name ranks first, then fuzzy matches on the label, then matches in the description.
-            if name in named:
-                yield Hit(math.inf, _format_palette_entry(show.make_sanitized_content(name), description), run, name)
-            elif score > 0:
-                label = show.make_sanitized_content(name)
-                for offset in offsets:
-                    label = label.stylize(self.match_style or "b", offset, offset + 1)
-                yield Hit(score, _format_palette_entry(label, description), run, name)
-            elif query.casefold() in description.casefold():
-                yield Hit(
-                    _DESCRIPTION_MATCH_SCORE,
-                    _format_palette_entry(show.make_sanitized_content(name), description),
-                    run,
-                    name,
-                )
+        """Yield the entries that have the query's words, and then those whose names have its letters in order."""
+        entries = [*self._iter_entries(None), *self._iter_hints()]
+        fuzzy_search = self.matcher(query).fuzzy_search
+        matches = [fuzzy_search.match(query, entry.name) for entry in entries]
+        by_letters = [index for index, (score, _) in enumerate(matches) if score > 0]
+        by_letters.sort(key=lambda index: -matches[index][0])
+        by_words = rank(query, [entry.searchable for entry in entries])
+        for position, index in enumerate(dict.fromkeys([*by_words, *by_letters]), 1):
+            entry = entries[index]
+            label = show.make_sanitized_content(entry.name)
+            for offset in matches[index][1]:
+                label = label.stylize(self.match_style or "b", offset, offset + 1)
+            yield Hit(1 / position, _format_palette_entry(label, entry.description), entry.run, entry.name)
 
     def _iter_entries(self, max_agents: int | None) -> Iterator[_PaletteEntry]:
-        """Yield an entry for each action and agent. All text is sanitized."""
+        """Yield an entry for each action of the current screen and each agent. All text is sanitized."""
         screen = self.screen
         if not isinstance(screen, BaseScreen):
             return
         for action in _list_actions(screen.list_actions()):
-            reason = _explain_why_refused(screen, action)
-            yield _PaletteEntry(
-                _format_action_name_and_keys(action),
-                partial(_run_action, self.app, actions.to_namespaced_action_string(action)),
-                f"Not now: {show.sanitize(reason)}" if reason else action.help,
-                is_refused=bool(reason),
-            )
+            yield _make_action_entry(screen, action, actions.format_keys(action) or "no key", action)
         if not isinstance(screen, Dialog):
             machine_state = screen.machine_state
             for key, line in list(machine_state.dashboard.all_agents.entries.items())[:max_agents]:
@@ -119,11 +97,40 @@ class ActionAndAgentProvider(Provider):
                 name = line.label.name_and_title
                 if line.agent.is_registered:
                     name += f"  {line.agent.mention}"
-                yield _PaletteEntry(
-                    show.sanitize(name),
-                    partial(_go_to_agent, screen, key),
-                    show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now())),
-                )
+                name = show.sanitize(name)
+                state = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
+                yield _PaletteEntry(name, partial(_go_to_agent, screen, key), state, Searchable(name, state))
+
+    def _iter_hints(self) -> Iterator[_PaletteEntry]:
+        """Yield the actions that the palette cannot run itself. Choosing one leads to where its key works."""
+        screen = self.screen
+        if not isinstance(screen, BaseScreen):
+            return
+        for action in screen.list_actions():
+            if action.takes_key:
+                keys = actions.format_keys(action)
+                yield _make_hint_entry(action, keys, partial(_name_answer_keys, screen, keys))
+        for distant in findable.list_distant_actions(screen.active_context):
+            if distant.opener:
+                yield _make_action_entry(screen, distant.action, distant.format_keys(), distant.opener)
+            else:
+                yield _make_hint_entry(distant.action, distant.format_keys(), partial(_go_to_agent, screen, ""))
+
+
+def _make_action_entry(
+    screen: BaseScreen[object], action: actions.UserAction, keys: str, to_run: actions.UserAction
+) -> _PaletteEntry:
+    """Return an action's entry. `to_run` is the action itself, or the one that opens its screen."""
+    reason = _explain_why_refused(screen, to_run)
+    entry = _make_hint_entry(action, keys, partial(_run_action, screen.app, to_run))
+    if reason:
+        return entry._replace(description=f"Not now: {show.sanitize(reason)}", is_refused=True)
+    return entry
+
+
+def _make_hint_entry(action: actions.UserAction, keys: str, run: Callable[[], None]) -> _PaletteEntry:
+    name = f"{findable.name_action(action)}  ({keys})"
+    return _PaletteEntry(name, run, action.help, findable.make_searchable(action))
 
 
 def _format_palette_entry(name: Content, description: str) -> Content:
@@ -141,18 +148,16 @@ def _list_actions(own: Sequence[actions.UserAction]) -> list[actions.UserAction]
     return [action for action in (*own, *general) if not action.takes_key]
 
 
-def _format_action_name_and_keys(action: actions.UserAction) -> str:
-    label = _FULL_NAMES.get((action.where, action.name), action.label)
-    name = label or _NAMES.get(action.name) or action.name.replace("_", " ")
-    return f"{name}  ({actions.format_keys(action) or 'no key'})"
-
-
 def _explain_why_refused(screen: BaseScreen[object], action: actions.UserAction) -> str:
     return screen.explain_why_action_unavailable(action.name) if action.where is screen.active_context else ""
 
 
-def _run_action(app: App[object], call: str) -> None:
-    app.run_worker(app.run_action(call), exit_on_error=False)
+def _run_action(app: App[object], action: actions.UserAction) -> None:
+    app.run_worker(app.run_action(actions.to_namespaced_action_string(action)), exit_on_error=False)
+
+
+def _name_answer_keys(screen: BaseScreen[object], keys: str) -> None:
+    screen.machine_state.show_success(f"To answer a question, press the key beside your answer ({keys})")
 
 
 def _go_to_agent(screen: BaseScreen[object], handle: str) -> None:

@@ -39,12 +39,13 @@ class FilterLine(Horizontal):
     class Changed(Message):
         """Posted when the filter text changes."""
 
-    def __init__(self, list_id: str) -> None:
+    def __init__(self, list_id: str, label: str = "Filter") -> None:
         super().__init__(id="filter")
         self._list_id = list_id
+        self._label = label
 
     def compose(self) -> ComposeResult:
-        yield show.SanitizedTextWidget(Content("Filter "))
+        yield show.SanitizedTextWidget(Content(f"{self._label} "))
         field = TextField(
             id=FILTER_INPUT_ID, restrict=_ALLOWED_INPUT, max_length=_MAX_LENGTH, compact=True, select_on_focus=False
         )

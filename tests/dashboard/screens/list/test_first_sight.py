@@ -2,7 +2,7 @@
 
 import pytest
 
-from sot_tui.keys.everyday import EVERYDAY_ACTIONS
+from sot_tui.keys.everyday import FIRST_HELP_PAGE
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.terminals.heading import format_pane_header
 from tests.support.screens.mail_fixtures import mail_to
@@ -15,7 +15,7 @@ async def test_help_fits_one_screen_and_the_rest_is_one_key_further(key):
     async with open_scene({"shop": "o"}, (80, 24)) as opened:
         await press(opened, "question_mark")
         lines = opened.widget_text("#help-text").split("\n")
-        assert len(lines) == len(EVERYDAY_ACTIONS) + 4, "each key takes one line"
+        assert len(lines) == len(FIRST_HELP_PAGE) + 4, "each key takes one line"
         assert all(line in opened.screen_text() for line in lines)
         await press(opened, key)
         assert "Show the event log" in opened.widget_text("#help-text")
