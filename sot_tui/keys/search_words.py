@@ -12,38 +12,36 @@ _IN_THE_LIST = {
     "answer": "approve, allow, permit, permission, grant, deny, decline, refuse, yes, no, question, request, choose",
     "allow_all": "approve all, permit all, yes to all, bulk approve, permissions",
     "open": "attach, enter, focus, interact, take over, jump in, terminal, select pane, tmux pane, send keys",
-    "continue_agents": "resume, retry, go on, carry on, unpause, rate limit, usage limit, quota, after a reboot",
+    "continue_agents": "resume, retry, go on, carry on, unpause, limit reached, after a reboot",
     "interrupt": "interrupt, stop, cancel, abort, halt, pause, escape, ctrl c, break",
     "run_again": "restart, respawn, rerun, relaunch, revive, reopen, retry, resume, start now",
     "move_up": "reorder, priority, prioritize, earlier",
     "move_down": "reorder, priority, postpone, later",
-    "account": "handoff, hand off, transfer, reassign, switch account, switch vendor, switch model, log in, login",
+    "account": "handoff, hand off, transfer, reassign, switch account, switch vendor, log in, login",
     "queue": "prompt queue, queued prompts, pending prompts, backlog, unqueue",
     "mark_seen": "mark read, mark done, clear done, dismiss, acknowledge, ack",
     "undo": "mark unread, undo, reopen, unreject",
     "feedback": (
         "tests, run tests, test results, test output, check, ci, build, lint, failure, errors, "
-        "pr comments, pr status, conflicts, resolve conflicts"
+        "pr comments, pr status, resolve conflicts, fix conflicts"
     ),
     "next_waiting": "next, next waiting, needs me, needs attention, needs input, blocked, stuck, pending, urgent",
     "changes": "diff, git diff, review, code review, patch, changed files, git status, edits, result, round",
     "merge": (
-        "commit, merge, land, integrate, ship, apply, stage, git add, push, publish, "
+        "merge, commit, land, integrate, ship, apply, stage, git add, push, publish, "
         "pull request, pr, open pr, create pr, github, merge request"
     ),
     "merge_queue": "merges, merge status, merge progress, landings",
     "new_agent": (
-        "new, new session, new task, new window, new tab, start, spawn, launch, create, add, run, claude, codex, "
-        "gemini, new worktree, new branch, plan, list of tasks, todo, batch, overnight, night, unattended, "
-        "schedule, queue tasks, permission mode, sandbox"
+        "new, new session, new task, new window, new tab, start, spawn, launch, create, add, run, claude, codex"
     ),
     "reply": (
         "prompt, send prompt, next prompt, queue prompt, follow up, reply, respond, tell, ask, instruct, say, steer, "
-        "chat, send keys, slash command, compact, change model, attach image, screenshot"
+        "chat, send keys, attach image, screenshot"
     ),
     "switch_view": "transcript, chat log, chat history, logs, last answer, last response, summary, output, recap",
     "drafts": "unsent, outbox, undelivered, lost prompt, recover text",
-    "messages": "mail, email, inbox, unread, threads, chat, dm, agents talk, communication",
+    "messages": "mail, email, inbox, unread, threads, chat, dm, communication",
     "wall": (
         "split, split pane, split window, side by side, tile, tiled, layout, panes, windows, wall, "
         "watch, monitor, overview, compare, multiple"
@@ -51,7 +49,7 @@ _IN_THE_LIST = {
     "previous_terminal": "last, last window, last pane, previous window, switch back, go back, toggle, alternate",
     "filter": (
         "find, search, narrow, only, hide, switch, jump, go to, choose window, "
-        "project, repo, repository, workspace, group, sort, status"
+        "project, repo, repository, workspace, group, status"
     ),
     "end": (
         "kill, kill pane, kill window, kill session, stop, terminate, close, delete, remove, archive, despawn, "
@@ -65,22 +63,22 @@ _IN_THE_LIST = {
     "divider_left": "resize, resize pane, wider terminal, narrower list, shrink sidebar, width",
     "divider_right": "resize, resize pane, wider list, narrower terminal, grow sidebar, width",
     "shell": "terminal, new terminal, bash, zsh, console, command line, run command, exec, cd, dev server, lazygit",
-    "details": "info, describe, inspect, explain, status, why, path, folder, directory, branch, model, tokens, context",
+    "details": "info, describe, inspect, explain, status, why, path, folder, directory, branch",
     "history": "past sessions, old sessions, resume, search transcripts, search all, grep, archive",
     "review": "second opinion, reviewer, peer review, cross review, ask for a review, critique, audit",
-    "finished_work": "done, completed, merged, summary, report, digest, recap, standup, morning, cost, spend, usage",
+    "finished_work": "done, completed, merged, summary, report, digest, recap, standup, morning, cost, spend",
     "mark": "select, multi select, select several, multiple, bulk, batch, tag, tick",
     "rename": "rename window, name, title, label, note, annotate, alias",
     "pin": "favorite, favourite, star, bookmark, sticky, unpin",
     "compose": "send message, send mail, message, write mail, compose, dm",
-    "broadcast": "broadcast, send to all, message all, tell everyone, announce, synchronize panes",
+    "broadcast": "broadcast, send to all, message all, tell everyone, announce",
     "away": "afk, remote control, leave desk",
     "copy": "yank, clipboard, handle, copy name, copy id",
     "events": "logs, activity, timeline, audit log, journal, debug, errors",
     "machines": "ssh, remote, servers, hosts, connect, add server, add host, vm, cloud",
     "locks": "registry, lock holder",
     "set_up_terminals": "setup, hooks, install hooks, my tmux, adopt, import, existing sessions, external sessions",
-    "set_up_project": "project settings, check command, test command, setup script, env files, dependencies, worktrees",
+    "set_up_project": "project settings, check command, test command, setup script, env files, dependencies",
     "set_up_phone": "notifications, notify, mobile, ntfy, alerts",
     "clear_lock": "registry, dead lock, deadlock, stale lock, stuck lock, recover, repair",
     "back": "clear filter, reset filter, show all, deselect, unmark all",

@@ -1,9 +1,11 @@
-"""How the palette and the help name an action, and which actions of other screens their searches find."""
+"""How the palette and the help name an action, and what else their searches find."""
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.keys.recipes import RECIPES, Recipe
 from sot_tui.keys.search import Searchable
 from sot_tui.keys.search_words import list_actions_behind_the_list, list_search_words
 from sot_tui.screens import actions
@@ -24,18 +26,13 @@ _FULL_NAMES = {
 """Display names for actions whose key hint depends on the agent, or is clear only on its own screen."""
 
 
-class DistantAction(NamedTuple):
-    """An action whose key works on another screen."""
+class Hint(NamedTuple):
+    """A search result that is not one key of the current screen."""
 
-    action: UserAction
-    opener: UserAction | None
-    """The list's action that leads to that screen. None if the screen is the list."""
-
-    def format_keys(self) -> str:
-        key = actions.key_label_for(self.action.name, self.action.where)
-        if self.opener is None:
-            return f"{key} in the list"
-        return f"{actions.key_label_for(self.opener.name)}, then {key}"
+    keys: str
+    searchable: Searchable
+    first_step: UserAction | None
+    """The action to begin with. None if the user has to go back to the list first."""
 
 
 def name_action(action: UserAction) -> str:
@@ -48,16 +45,28 @@ def make_searchable(action: UserAction) -> Searchable:
     return Searchable(name_action(action), action.help, [*list_search_words(action), action.name])
 
 
-def list_distant_actions(context: KeyContext) -> list[DistantAction]:
-    """Return the actions of other screens that a search finds. A dialog or a text box finds only its own."""
-    if context is KeyContext.AGENTS:
-        behind = list_actions_behind_the_list()
-        return [DistantAction(action, actions.find_action(context, opener)) for opener, action in behind]
+def list_hints(context: KeyContext) -> list[Hint]:
+    """Return what a search finds besides a screen's own actions. A dialog or a text box finds only those."""
     if context in actions.DIALOGS | actions.TYPING:
         return []
+    if context is KeyContext.AGENTS:
+        behind = (_describe_action_behind(opener, action) for opener, action in list_actions_behind_the_list())
+        return [*map(_describe_recipe, RECIPES), *behind]
     own = {(action.name, action.label) for action in actions.actions_for_context(context)}
     return [
-        DistantAction(action, None)
+        Hint(actions.key_label_for(action.name), make_searchable(action), None)
         for action in actions.actions_for_context(KeyContext.AGENTS)
         if (action.name, action.label) not in own and not action.takes_key
     ]
+
+
+def _describe_action_behind(opener: str, action: UserAction) -> Hint:
+    keys = f"{actions.key_label_for(opener)}, then {actions.key_label_for(action.name, action.where)}"
+    return Hint(keys, make_searchable(action), actions.find_action(KeyContext.AGENTS, opener))
+
+
+def _describe_recipe(recipe: Recipe) -> Hint:
+    text = re.sub(r"\{(\w+)\}", lambda match: actions.key_label_for(match[1]), recipe.text)
+    searchable = Searchable(recipe.name, text, recipe.search_words.split(", "))
+    first_step = actions.find_action(KeyContext.AGENTS, recipe.first_step)
+    return Hint(actions.key_label_for(recipe.first_step), searchable, first_step)

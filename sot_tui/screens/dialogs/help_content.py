@@ -121,7 +121,7 @@ class HelpContent:
     def search(self, query: str) -> list[HelpEntry]:
         """Return the entries whose key is the query, and then those that have its words, the best first."""
         entries = [entry for section in self.build_all() for entry in section.entries]
-        entries += map(_describe_distant_action, findable.list_distant_actions(self._context))
+        entries += map(_describe_hint, findable.list_hints(self._context))
         by_key = [index for index, entry in enumerate(entries) if query.strip() in entry.label.split()[:1]]
         by_words = rank(query, [entry.searchable for entry in entries])
         return [entries[index] for index in dict.fromkeys([*by_key, *by_words])]
@@ -162,12 +162,10 @@ def _describe_action(action: actions.UserAction) -> HelpEntry:
     return HelpEntry(keys or "no key", text, findable.make_searchable(action), action=action if is_clickable else None)
 
 
-def _describe_distant_action(distant: findable.DistantAction) -> HelpEntry:
-    searchable = findable.make_searchable(distant.action)
-    if distant.opener:
-        return HelpEntry(distant.format_keys(), distant.action.help, searchable, action=distant.opener)
-    key = actions.key_label_for(distant.action.name)
-    return HelpEntry(key, f"In the list: {distant.action.help}", searchable)
+def _describe_hint(hint: findable.Hint) -> HelpEntry:
+    name, text, _ = hint.searchable
+    lead = name[0].upper() + name[1:] if hint.first_step else "In the list"
+    return HelpEntry(hint.keys, f"{lead}: {text}", hint.searchable, action=hint.first_step)
 
 
 def _describe_state(state: State) -> HelpEntry:

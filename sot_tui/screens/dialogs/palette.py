@@ -89,7 +89,8 @@ class ActionAndAgentProvider(Provider):
         if not isinstance(screen, BaseScreen):
             return
         for action in _list_actions(screen.list_actions()):
-            yield _make_action_entry(screen, action, actions.format_keys(action) or "no key", action)
+            keys = actions.format_keys(action) or "no key"
+            yield _make_runnable_entry(screen, findable.make_searchable(action), keys, action)
         if not isinstance(screen, Dialog):
             machine_state = screen.machine_state
             for key, line in list(machine_state.dashboard.all_agents.entries.items())[:max_agents]:
@@ -102,35 +103,33 @@ class ActionAndAgentProvider(Provider):
                 yield _PaletteEntry(name, partial(_go_to_agent, screen, key), state, Searchable(name, state))
 
     def _iter_hints(self) -> Iterator[_PaletteEntry]:
-        """Yield the actions that the palette cannot run itself. Choosing one leads to where its key works."""
+        """Yield what takes more than one action of this screen. Choosing one takes only the first step."""
         screen = self.screen
         if not isinstance(screen, BaseScreen):
             return
         for action in screen.list_actions():
             if action.takes_key:
                 keys = actions.format_keys(action)
-                yield _make_hint_entry(action, keys, partial(_name_answer_keys, screen, keys))
-        for distant in findable.list_distant_actions(screen.active_context):
-            if distant.opener:
-                yield _make_action_entry(screen, distant.action, distant.format_keys(), distant.opener)
+                yield _make_entry(findable.make_searchable(action), keys, partial(_name_answer_keys, screen, keys))
+        for keys, searchable, first_step in findable.list_hints(screen.active_context):
+            if first_step:
+                yield _make_runnable_entry(screen, searchable, keys, first_step)
             else:
-                yield _make_hint_entry(distant.action, distant.format_keys(), partial(_go_to_agent, screen, ""))
+                yield _make_entry(searchable, f"{keys} in the list", partial(_go_to_agent, screen, ""))
 
 
-def _make_action_entry(
-    screen: BaseScreen[object], action: actions.UserAction, keys: str, to_run: actions.UserAction
+def _make_runnable_entry(
+    screen: BaseScreen[object], searchable: Searchable, keys: str, action: actions.UserAction
 ) -> _PaletteEntry:
-    """Return an action's entry. `to_run` is the action itself, or the one that opens its screen."""
-    reason = _explain_why_refused(screen, to_run)
-    entry = _make_hint_entry(action, keys, partial(_run_action, screen.app, to_run))
+    entry = _make_entry(searchable, keys, partial(_run_action, screen.app, action))
+    reason = _explain_why_refused(screen, action)
     if reason:
         return entry._replace(description=f"Not now: {show.sanitize(reason)}", is_refused=True)
     return entry
 
 
-def _make_hint_entry(action: actions.UserAction, keys: str, run: Callable[[], None]) -> _PaletteEntry:
-    name = f"{findable.name_action(action)}  ({keys})"
-    return _PaletteEntry(name, run, action.help, findable.make_searchable(action))
+def _make_entry(searchable: Searchable, keys: str, run: Callable[[], None]) -> _PaletteEntry:
+    return _PaletteEntry(f"{searchable.name}  ({keys})", run, searchable.description, searchable)
 
 
 def _format_palette_entry(name: Content, description: str) -> Content:

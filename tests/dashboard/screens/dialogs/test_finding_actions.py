@@ -14,14 +14,14 @@ from sot_tui.screens.mail.screen import MessagesScreen
 from tests.support.screens.scenes import open_scene, press
 
 IN_THE_LIST = [
-    *actions_for_context(KeyContext.AGENTS),
-    *actions_for_context(KeyContext.EVERYWHERE),
-    *(distant.action for distant in findable.list_distant_actions(KeyContext.AGENTS)),
+    *map(findable.make_searchable, actions_for_context(KeyContext.AGENTS)),
+    *map(findable.make_searchable, actions_for_context(KeyContext.EVERYWHERE)),
+    *(hint.searchable for hint in findable.list_hints(KeyContext.AGENTS)),
 ]
 
 
 def find(query):
-    return [IN_THE_LIST[index].name for index in rank(query, [*map(findable.make_searchable, IN_THE_LIST)])]
+    return [IN_THE_LIST[index].name for index in rank(query, IN_THE_LIST)]
 
 
 @pytest.mark.parametrize(
@@ -30,19 +30,22 @@ def find(query):
         ("diff", "changes"),
         ("show me the diff", "changes"),
         ("mail", "messages"),
-        ("split", "wall"),
-        ("split-window", "wall"),
+        ("split", "grid view"),
+        ("split-window", "grid view"),
         ("kill", "end"),
         ("Kill this agent", "end"),
-        ("zoom", "zoom"),
+        ("zoom", "full screen"),
         ("detach", "quit"),
-        ("copy mode", "scroll_back"),
-        ("stopping", "interrupt"),
-        ("squash", "method"),
-        ("PR", "merge"),
+        ("copy mode", "scroll back"),
+        ("stopping", "stop turn"),
+        ("squash", "merge method"),
+        ("PR", "commit or merge"),
+        ("merge", "commit or merge"),
+        ("rate limit", "see usage and limits"),
+        ("overnight", "leave a list of tasks"),
         ("approve", "answer"),
-        ("scrollb", "scroll_back"),
-        ("set_up_phone", "set_up_phone"),
+        ("scrollb", "scroll back"),
+        ("set_up_phone", "set up phone"),
     ],
 )
 def test_ordinary_words_find_their_action_first(query, name):
