@@ -37,7 +37,7 @@ RECIPES = (
         "let agents work together",
         "reply",
         'Say it in a prompt, such as "have Codex review this". They write to each other.',
-        "agents talk, collaborate, team, delegate, coordinate, forward, relay, pass on, share context, connect agents",
+        "agents talk, message another agent, tell another agent, collaborate, team, delegate, coordinate, forward",
     ),
     Recipe(
         "use an agent's own command",
