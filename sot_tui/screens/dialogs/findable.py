@@ -29,7 +29,8 @@ _FULL_NAMES = {
 class Hint(NamedTuple):
     """A search result that is not one key of the current screen."""
 
-    keys: str
+    keys: tuple[str, ...]
+    """The keys to press, one after the other."""
     searchable: Searchable
     first_step: UserAction | None
     """The action to begin with. None if the user has to go back to the list first."""
@@ -54,14 +55,14 @@ def list_hints(context: KeyContext) -> list[Hint]:
         return [*map(_describe_recipe, RECIPES), *behind]
     own = {(action.name, action.label) for action in actions.actions_for_context(context)}
     return [
-        Hint(actions.key_label_for(action.name), make_searchable(action), None)
+        Hint((actions.key_label_for(action.name),), make_searchable(action), None)
         for action in actions.actions_for_context(KeyContext.AGENTS)
         if (action.name, action.label) not in own and not action.takes_key
     ]
 
 
 def _describe_action_behind(opener: str, action: UserAction) -> Hint:
-    keys = f"{actions.key_label_for(opener)}, then {actions.key_label_for(action.name, action.where)}"
+    keys = (actions.key_label_for(opener), actions.key_label_for(action.name, action.where))
     return Hint(keys, make_searchable(action), actions.find_action(KeyContext.AGENTS, opener))
 
 
@@ -69,4 +70,4 @@ def _describe_recipe(recipe: Recipe) -> Hint:
     text = re.sub(r"\{(\w+)\}", lambda match: actions.key_label_for(match[1]), recipe.text)
     searchable = Searchable(recipe.name, text, recipe.search_words.split(", "))
     first_step = actions.find_action(KeyContext.AGENTS, recipe.first_step)
-    return Hint(actions.key_label_for(recipe.first_step), searchable, first_step)
+    return Hint((actions.key_label_for(recipe.first_step),), searchable, first_step)

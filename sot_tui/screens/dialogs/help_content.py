@@ -164,8 +164,14 @@ def _describe_action(action: actions.UserAction) -> HelpEntry:
 
 def _describe_hint(hint: findable.Hint) -> HelpEntry:
     name, text, _ = hint.searchable
-    lead = name[0].upper() + name[1:] if hint.first_step else "In the list"
-    return HelpEntry(hint.keys, f"{lead}: {text}", hint.searchable, action=hint.first_step)
+    first_key, *later_keys = hint.keys
+    if later_keys:
+        lead = f"Then {later_keys[0]}"
+    elif hint.first_step:
+        lead = f"To {name}"
+    else:
+        lead = "In the list"
+    return HelpEntry(first_key, f"{lead}: {text}", hint.searchable, action=hint.first_step)
 
 
 def _describe_state(state: State) -> HelpEntry:

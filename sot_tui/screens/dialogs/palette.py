@@ -111,9 +111,14 @@ class ActionAndAgentProvider(Provider):
             if action.takes_key:
                 keys = actions.format_keys(action)
                 yield _make_entry(findable.make_searchable(action), keys, partial(_name_answer_keys, screen, keys))
-        for keys, searchable, first_step in findable.list_hints(screen.active_context):
+        for steps, searchable, first_step in findable.list_hints(screen.active_context):
+            keys = ", then ".join(steps)
             if first_step:
-                yield _make_runnable_entry(screen, searchable, keys, first_step)
+                entry = _make_runnable_entry(screen, searchable, keys, first_step)
+                # The text is what the user was looking for, so a refusal does not replace it.
+                if entry.is_refused:
+                    entry = entry._replace(description=f"{searchable.description} {entry.description}")
+                yield entry
             else:
                 yield _make_entry(searchable, f"{keys} in the list", partial(_go_to_agent, screen, ""))
 
