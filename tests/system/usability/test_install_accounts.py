@@ -134,7 +134,7 @@ def install_next_commit(anna, source, way, command):
 @pytest.mark.parametrize(("way", "python"), PAIRS)
 def test_nothing_is_left_after_install_use_upgrade_and_removal(anna, tmp_path, way, python):
     install, upgrade, remove = re.findall(r"`(.*?)`", re.search(rf"(?m)^\| {TOOLS[way]} \|.*", PAGE)[0])
-    undo, delete = re.findall(r"(?s)```sh\n(.*?)```", PAGE)
+    undo, delete = re.findall(r"(?s)```sh\n(.*?)```", PAGE.partition("## Remove everything")[2])
     source = clone(tmp_path / "source")
     settings = '{\n  "model": "mine"\n}'
     anna.run(f"git init -q Orchard && git init -q Desk && mkdir .claude && printf '{settings}' > .claude/settings.json")
