@@ -12,6 +12,7 @@ from sot_tui.fleet import notice_policy, usage
 from sot_tui.fleet.evidence import NONE, PROCESS, DerivedAgentState
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
+from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, is_snoozed
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
@@ -54,11 +55,11 @@ _NOTICE_FAILURE_LABEL = "wake"
 _SNOOZE_LABEL = "set aside"
 _DISPLAY_LABELS = {
     "live": "reachable",
-    "alerted by": "mail alert",
+    "alerted by": "notified by",
     "mail": "messages",
     _TERMINAL_LABEL: "terminal",
     "root": "folder",
-    _NOTICE_FAILURE_LABEL: "not told",
+    _NOTICE_FAILURE_LABEL: "not notified",
     _SNOOZE_LABEL: "snoozed",
 }
 
@@ -167,7 +168,9 @@ def describe_where_session_runs(session: Session, *, is_resting: bool = False) -
 
 
 def _describe_mail_notice_failure(failure: MailNoticeFailure, now: float) -> str:
-    return f"not told of its messages: {failure.reason}, for {format_age(max(0.0, now - failure.since))}"
+    # Released engines send `NO_PLACE`, and it is compared, so it is reworded only here.
+    reason = "it waits until fewer agents work" if failure.reason == NO_PLACE else failure.reason
+    return f"not notified of its messages: {reason}, for {format_age(max(0.0, now - failure.since))}"
 
 
 def _explain_state(agent: AgentView, now: float) -> str:

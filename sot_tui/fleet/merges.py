@@ -10,7 +10,7 @@ from sot_tui.base.json_values import json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 UNDOING = "Undoing"
 """Begins the text of a merge while it is being undone. That is only published, and never stored."""
@@ -100,6 +100,15 @@ class MergedTask(NamedTuple):
     account: str = ""
     """`conversation` and `account` are as in `Session`. They let the agent be resumed if the merge is undone."""
     task_id: str = ""
+
+
+def is_below_later_landing(merge: MergeQueueEntry, merges: Iterable[MergeQueueEntry]) -> bool:
+    """Return whether a later merge or commit has moved the same target on. Only the last landing can be undone."""
+    if merge.is_for_request:
+        return False
+    landed = (other for other in merges if other.state is MergeState.MERGED and not other.is_for_request)
+    on_target = (other for other in landed if (other.repository, other.target) == (merge.repository, merge.target))
+    return any(other.since > merge.since and other.commit not in {"", merge.commit} for other in on_target)
 
 
 def count_pending_merges(merges: Mapping[str, MergeQueueEntry]) -> int:

@@ -85,7 +85,7 @@ def describe_notification_method(agent: AgentView) -> str:
     channel = _CHANNEL_LABELS.get(session.channel, "") if session else ""
     if is_notified_by_typed_prompt(agent):
         return (
-            "a line typed into its terminal; behind your draft it is told directly (after a minute if you are there)"
+            "a line typed into its terminal; directly if your draft is in the way (after a minute if you are there)"
             if channel
             else "a line typed into its terminal"
         )
@@ -95,4 +95,6 @@ def describe_notification_method(agent: AgentView) -> str:
         return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
     started_as = row.agent if row else ""
     agent_key = session.agent if session else started_as
-    return "its hooks, in its next turn; it cannot be told while it is idle" if agent_key in catalog.WITH_HOOKS else ""
+    return (
+        "its hooks, in its next turn; it cannot be notified while it is idle" if agent_key in catalog.WITH_HOOKS else ""
+    )

@@ -76,7 +76,10 @@ _BUSY = (State.WORKING, State.WAITING)
 _AT_REST = (State.DONE, State.IDLE, State.ENDED)
 _CAN_BE_TAKEN_AS_IT_IS = (Cause.DEAD_END, Cause.NO_TURN, Cause.STOPPED_BY_USER, Cause.PAUSED_PROMPTS)
 """The reasons for which a task may stop short with work that the user can still review and accept."""
-_CAPTION_CHARS = 48
+_MAX_QUOTED_CHARS = 40
+"""A longer title is usually the user's task itself, which a sentence does not repeat."""
+_QUOTED_START_CHARS = 20
+_QUOTED_END_CHARS = 14
 """About how many characters of a title are quoted in a sentence."""
 
 
@@ -269,14 +272,18 @@ class AgentListEntry(NamedTuple):
 
     @property
     def caption(self) -> str:
-        """How a dialog or a message refers to the agent: `“Rate limiter”`, `Codex in shop` or `shop/search`."""
+        """How a dialog or a message refers to the agent: `“Rate limiter”`, `Codex (2) in shop`, `shop/search`."""
         machine = f" on {self.project.machine}" if self.project.machine else ""
         if self.label.title or self.command_as_title:
             return quote_title(self.title) + machine
         if self.is_side_shell:
             return f"shell in {self._name_without_suffixes.removesuffix('/shell')}{machine}"
-        name = self.name.removesuffix(f"@{self.project.machine}")
-        return f"{self.program} in {name}{machine}" if self.is_named_after_project else self.name
+        if not self.is_named_after_project:
+            return self.name
+        project, _, suffix = self.name.removesuffix(f"@{self.project.machine}").partition("~")
+        # The suffix tells it from others in its project. The list shows it in brackets, too.
+        program = self.program if suffix in {"", self.label.agent} else f"{self.program} ({suffix})"
+        return f"{program} in {project}{machine}"
 
     @property
     def caption_in_folder(self) -> str:
@@ -288,9 +295,9 @@ class AgentListEntry(NamedTuple):
 
 def quote_title(title: str) -> str:
     """Return a title for use in a sentence. A long one keeps its end too, because tasks often begin alike."""
-    if len(title) > _CAPTION_CHARS + 2:
-        head = title[: _CAPTION_CHARS // 2 + 1]
-        tail = title[-_CAPTION_CHARS // 2 - 1 :]
+    if len(title) > _MAX_QUOTED_CHARS:
+        head = title[: _QUOTED_START_CHARS + 1]
+        tail = title[-_QUOTED_END_CHARS - 1 :]
         # Leave out the words that the cuts went through, unless there are no others.
         head_words, _, _ = head.rpartition(" ")
         _, _, tail_words = tail.partition(" ")

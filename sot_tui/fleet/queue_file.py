@@ -88,7 +88,7 @@ class StoredPromptQueue(NamedTuple):
         is stuck and needs the user.
         """
         prompts = tuple(
-            QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt), prompt.when)
+            QueuedPrompt(prompt.id, prompt.text, prompt.queued_at, bool(prompt.attempt), prompt.when, prompt.first_task)
             for prompt in self.prompts
         )
         if self.hold == UNDELIVERED:

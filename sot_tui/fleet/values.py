@@ -238,6 +238,8 @@ class QueuedPrompt(NamedTuple):
     is_sending: bool = False
     """Delivery has begun, so it can no longer be changed."""
     when: StartCondition = NOW
+    is_first_task: bool = False
+    """It is the task that the agent was started with."""
 
 
 @json_keys(stuck_agent_key="stuck_line", pause_reason="paused", wait_reason="waiting")
@@ -253,6 +255,11 @@ class PromptQueue(NamedTuple):
     """The agent's `wire_key` if a prompt could not be delivered and the user must act."""
     continuation: Continuation | None = None
     """Set if a "continue" is queued, and no pause holds it."""
+
+    @property
+    def holds_only_first_task(self) -> bool:
+        """Whether nothing waits but the task that the agent was started with, which the user never chose to queue."""
+        return len(self.prompts) == 1 and self.prompts[0].is_first_task
 
     @property
     def due_prompts(self) -> tuple[QueuedPrompt, ...]:

@@ -52,12 +52,21 @@ class Keymap:
         self.changes = dict(changes or {})
         if not changes:
             return
-        # An action that is newer than the user's settings loses its default key if they use that key for another.
         for action in table.TABLE:
-            if action.gives_way:
-                bound = (self.changes.get((other.where, other.name), ()) for other in list_active_actions(action.where))
-                if any(key in keys for keys in bound for key in get_default_keys(action)):
-                    self.changes.setdefault((action.where, action.name), ())
+            if (action.where, action.name) not in self.changes:
+                self._give_way_to_users_keys(action)
+
+    def _give_way_to_users_keys(self, action: table.UserAction) -> None:
+        """Unbind an action or a key that is newer than the user's settings, if they use its key for another action."""
+        if not (action.gives_way or action.added_keys):
+            return
+        others = list_active_actions(action.where)
+        bound = {key for other in others for key in self.changes.get((other.where, other.name), ())}
+        defaults = get_default_keys(action)
+        if action.gives_way and bound.intersection(defaults):
+            self.changes[action.where, action.name] = ()
+        elif lost := bound.intersection(action.added_keys):
+            self.changes[action.where, action.name] = tuple(key for key in defaults if key not in lost)
 
     def get_keys(self, action: table.UserAction) -> tuple[str, ...]:
         """Return the keys bound to an action, with names like `ctrl+p`. Empty if the user has unbound it."""

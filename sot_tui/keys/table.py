@@ -28,6 +28,8 @@ class UserAction(NamedTuple):
     """Whether the pressed key is passed to the action as an argument. Such keys are displayed as a range."""
     gives_way: bool = False
     """Whether the action loses its key to a user's binding. Set this on a new action, so that old settings work."""
+    added_keys: tuple[str, ...] = ()
+    """Those of `keys` that are newer than the action. A user's binding takes such a key, and leaves the others."""
 
 
 _KEYS_HELP = "Show the keys that work here."
@@ -63,6 +65,11 @@ def _list_text_box_actions(where: KeyContext, *names: str) -> list[UserAction]:
     return actions
 
 
+def _make_accept_action(where: KeyContext, label: str, help_text: str) -> UserAction:
+    """Return the action that submits a one-line text box. Ctrl+S does that in every text box."""
+    return UserAction(where, "accept", ("enter", "ctrl+s"), label, help_text, added_keys=("ctrl+s",))
+
+
 _ACTIONS = (
     UserAction(KeyContext.AGENTS, "answer", tuple("0123456789"), "", _ANSWER, writes=True, takes_key=True),
     UserAction(
@@ -86,7 +93,7 @@ _ACTIONS = (
         "continue_agents",
         ("C",),
         "continue",
-        "Continue this stopped agent, or else all that are interrupted, logged out or limited, now or at the reset.",
+        "Continue this stopped agent, or else all that an interruption, a logout or a usage limit has stopped.",
         writes=True,
     ),
     UserAction(
@@ -142,7 +149,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.AGENTS, "next_waiting", ("space",), "who needs you", "Go to the next agent who needs you."),
     UserAction(
-        KeyContext.AGENTS, "changes", ("f",), "changes", "Read its work, and then each task that waits for you."
+        KeyContext.AGENTS, "changes", ("f",), "changes", "Read its changes, and then each task that waits for you."
     ),
     UserAction(
         KeyContext.AGENTS,
@@ -171,7 +178,7 @@ _ACTIONS = (
         "messages",
         ("m",),
         "messages",
-        "Read your unread messages, or else the selected agent's last exchange.",
+        "Read your unread messages, or else the selected agent's last thread.",
     ),
     UserAction(KeyContext.AGENTS, "wall", ("w",), "grid view", "Show several agents side by side."),
     UserAction(KeyContext.AGENTS, "previous_terminal", ("minus",), "", _PREVIOUS, writes=True, gives_way=True),
@@ -187,7 +194,7 @@ _ACTIONS = (
         "end",
         ("x",),
         "end",
-        "End or remove this agent or all marked; asks first. A planned task that awaits you is rejected first.",
+        "End or remove this agent or all marked ones. Asks first. A task that waits for you is rejected instead.",
         writes=True,
     ),
     UserAction(
@@ -237,7 +244,12 @@ _ACTIONS = (
     UserAction(KeyContext.AGENTS, "machines", ("at",), "", "Add or remove other machines, or start an agent on one."),
     UserAction(KeyContext.AGENTS, "locks", ("l",), "", "Show which program has locked the address book or an inbox."),
     UserAction(
-        KeyContext.AGENTS, "set_up_terminals", ("H",), "", "Set up your other terminals. Asks first.", writes=True
+        KeyContext.AGENTS,
+        "set_up_terminals",
+        ("H",),
+        "",
+        "Set up the agents that run outside sot-tui. Asks first.",
+        writes=True,
     ),
     UserAction(KeyContext.AGENTS, "set_up_project", ("equals_sign",), "", _PROJECT, writes=True, gives_way=True),
     UserAction(
@@ -245,7 +257,7 @@ _ACTIONS = (
         "set_up_phone",
         ("P",),
         "",
-        "Set up push notifications to your phone. Asks first.",
+        "Set up notifications on your phone. Asks first.",
         writes=True,
     ),
     UserAction(KeyContext.AGENTS, "clear_lock", ("ctrl+r",), "", _RECOVER),
@@ -297,7 +309,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.WALL, "open", ("enter",), "type", "Type in its tile, or read its conversation."),
     UserAction(
-        KeyContext.WALL, "zoom", ("Z",), "zoom", "Type in it on the full screen; then come back.", gives_way=True
+        KeyContext.WALL, "zoom", ("Z",), "full screen", "Type in it on the full screen; then come back.", gives_way=True
     ),
     UserAction(KeyContext.WALL, "previous_terminal", ("minus",), "", _PREVIOUS, writes=True, gives_way=True),
     UserAction(KeyContext.WALL, "left", ("left", "shift+tab"), "select", "Select the previous terminal."),
@@ -333,7 +345,7 @@ _ACTIONS = (
         "feedback",
         ("E",),
         "check",
-        "Send a failure back, go on with a task that cannot land, or read its check.",
+        "Send a failure back, unblock a task that cannot land, or read its check.",
         writes=True,
         gives_way=True,
     ),
@@ -341,8 +353,8 @@ _ACTIONS = (
         KeyContext.CHANGES,
         "target",
         ("B",),
-        "go on from",
-        "Let this task go on from others' work, to land together.",
+        "build on",
+        "Let this task build on other tasks, so that they land together.",
         writes=True,
         gives_way=True,
     ),
@@ -397,7 +409,9 @@ _ACTIONS = (
         "Go from the task and its answer to the diff, or back.",
         gives_way=True,
     ),
-    UserAction(KeyContext.CHANGES, "next_view", ("tab",), "view", "Switch: since you last looked, all, not committed."),
+    UserAction(
+        KeyContext.CHANGES, "next_view", ("tab",), "view", "Show the new changes, all, or the uncommitted ones."
+    ),
     UserAction(
         KeyContext.CHANGES,
         "mark",
@@ -490,7 +504,7 @@ _ACTIONS = (
     UserAction(KeyContext.QUEUE, "back", ("escape", "q"), "close", "Close the queue."),
     UserAction(KeyContext.QUEUE, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(
-        KeyContext.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Put this text in the place of the queued one."
+        KeyContext.EDIT_PROMPT, "send", ("enter", "ctrl+s"), "save", "Replace the queued prompt with this text."
     ),
     UserAction(KeyContext.EDIT_PROMPT, "new_line", ("ctrl+j", "alt+enter"), "new line", _NEW_LINE),
     UserAction(
@@ -498,7 +512,7 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.EDIT_PROMPT, "open_editor", ("ctrl+o",), "editor", _EDITOR),
     *_list_text_box_actions(KeyContext.EDIT_PROMPT, *_SUGGESTING, "paste_image"),
-    UserAction(KeyContext.SEND_WHEN, "accept", ("enter",), "choose", "Use this condition."),
+    _make_accept_action(KeyContext.SEND_WHEN, "choose", "Use this condition."),
     UserAction(KeyContext.SEND_WHEN, "back", ("escape",), "cancel", "Leave it as it is."),
     UserAction(KeyContext.PICK_AGENT, "accept", ("enter",), "choose", "Open the draft as a prompt for this agent."),
     UserAction(KeyContext.PICK_AGENT, "back", ("escape",), "cancel", "Leave the draft as it is."),
@@ -530,7 +544,7 @@ _ACTIONS = (
     UserAction(KeyContext.ANSWER, "send", ("enter", "ctrl+s"), "send", "Send the answer.", writes=True),
     UserAction(KeyContext.ANSWER, "back", ("escape",), "back", "Go back without answering; your text is kept."),
     UserAction(KeyContext.DETAILS, "back", ("escape", "I", "enter", "q"), "close", "Close the details."),
-    UserAction(KeyContext.RENAME, "accept", ("enter",), "save", "Save the name and the note."),
+    _make_accept_action(KeyContext.RENAME, "save", "Save the name and the note."),
     UserAction(KeyContext.RENAME, "next_field", ("tab", "down", "up"), "next field", "Go to the other field."),
     UserAction(KeyContext.RENAME, "back", ("escape",), "cancel", "Close without saving."),
     UserAction(KeyContext.THEME, "accept", ("enter",), "keep", "Use this theme from now on."),
@@ -543,7 +557,7 @@ _ACTIONS = (
     UserAction(KeyContext.MACHINES, "remove", ("x",), "remove", "Take it off the list. Asks first.", writes=True),
     UserAction(KeyContext.MACHINES, "back", ("escape", "q"), "back", "Go back to the list."),
     UserAction(KeyContext.MACHINES, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.ADD_MACHINE, "accept", ("enter",), "add", "Connect to it, and add it."),
+    _make_accept_action(KeyContext.ADD_MACHINE, "add", "Connect to it, and add it."),
     UserAction(KeyContext.ADD_MACHINE, "back", ("escape",), "cancel", "Add nothing."),
     UserAction(
         KeyContext.ACCOUNT, "send", ("ctrl+s",), "hand over", "Hand the work over.", writes=True, gives_way=True
@@ -553,7 +567,7 @@ _ACTIONS = (
         "accept",
         ("enter",),
         "edit prompt",
-        "Edit the successor's first prompt, or move to the account.",
+        "Edit the new agent's first prompt, or move to the account.",
     ),
     UserAction(KeyContext.ACCOUNT, "back", ("escape",), "cancel", "Close; nothing changes."),
     UserAction(
@@ -561,7 +575,7 @@ _ACTIONS = (
         "send",
         ("ctrl+s",),
         "hand over",
-        "End the agent, and start its successor.",
+        "End the agent, and start the one that takes over.",
         writes=True,
         gives_way=True,
     ),
@@ -615,13 +629,13 @@ _ACTIONS = (
     UserAction(KeyContext.HISTORY, "next_machine", ("at",), "machine", "Look on the next machine."),
     UserAction(KeyContext.HISTORY, "reload", ("R",), "", "Read the conversations again."),
     UserAction(KeyContext.HISTORY, "back", ("escape",), "back", "Go back."),
-    UserAction(KeyContext.MESSAGES, "reply", ("r",), "reply", "Write below the conversation.", writes=True),
+    UserAction(KeyContext.MESSAGES, "reply", ("r",), "reply", "Reply in this thread.", writes=True),
     UserAction(
         KeyContext.MESSAGES,
         "answer",
         tuple("0123456789"),
         "",
-        "Answer the question that is in sight; 0 is always No.",
+        "Answer the question that is shown; 0 is always No.",
         writes=True,
         takes_key=True,
         gives_way=True,
@@ -631,11 +645,9 @@ _ACTIONS = (
         "open_message",
         ("enter",),
         "read",
-        "Go into the conversation, to scroll it or select a message.",
+        "Go into the thread, to scroll it or select a message.",
     ),
-    UserAction(
-        KeyContext.MESSAGES, "messages", ("m",), "agent's inbox", "List only the selected agent's conversations."
-    ),
+    UserAction(KeyContext.MESSAGES, "messages", ("m",), "agent's threads", "List only the selected agent's threads."),
     UserAction(KeyContext.MESSAGES, "next_unread", ("space",), "next unread", "Go to your next unread message."),
     UserAction(KeyContext.MESSAGES, "compose", ("c",), "new message", "Write a new message to anybody.", writes=True),
     UserAction(KeyContext.MESSAGES, "search", ("slash",), "search", "Search all inboxes."),
@@ -644,13 +656,13 @@ _ACTIONS = (
         "pane_left",
         ("left",),
         "panes",
-        "Go from the conversation to the list, and on to the agents.",
+        "Go from the thread to the list, and on to the agents.",
     ),
-    UserAction(KeyContext.MESSAGES, "pane_right", ("right",), "", "Go from the list to the conversation."),
-    UserAction(KeyContext.MESSAGES, "threads", ("t",), "show all", "List all conversations."),
+    UserAction(KeyContext.MESSAGES, "pane_right", ("right",), "", "Go from the list to the thread."),
+    UserAction(KeyContext.MESSAGES, "threads", ("t",), "show all", "List all threads."),
     UserAction(KeyContext.MESSAGES, "sent", ("s",), "sent", "Show sent messages, and whether they were read."),
     UserAction(KeyContext.MESSAGES, "broadcast", ("b",), "to all", "Write to all agents at once.", writes=True),
-    UserAction(KeyContext.MESSAGES, "copy", ("y",), "copy", "Copy the selected message, or else the last in sight."),
+    UserAction(KeyContext.MESSAGES, "copy", ("y",), "copy", "Copy the selected message, or else the last one shown."),
     UserAction(
         KeyContext.MESSAGES, "open_editor", ("o",), "editor", "Open the whole message in your editor.", writes=True
     ),
@@ -691,6 +703,9 @@ _ACTIONS = (
         "Press Discard when you end an agent that has a worktree, or Share when you resume in a folder that is in use.",
         gives_way=True,
     ),
+    UserAction(
+        KeyContext.CONFIRM, "submit", ("ctrl+s",), "confirm", "Yes, while you type in a text box.", gives_way=True
+    ),
     UserAction(KeyContext.CONFIRM, "back", ("escape", "n"), "cancel", "Cancel; nothing changes."),
     UserAction(KeyContext.CONFIRM, "down", ("down",), "more", "One line down, if the text is long."),
     UserAction(KeyContext.CONFIRM, "up", ("up",), "", "One line up."),
@@ -716,7 +731,7 @@ _ACTIONS = (
         KeyContext.PLAN, "confirm", ("y",), "", "Plan the tasks, and start those that need not wait.", writes=True
     ),
     UserAction(KeyContext.PLAN, "confirm_alternative", ("A",), "", "Make it one task, or decline a proposed list."),
-    UserAction(KeyContext.PLAN, "settle", ("s",), "solve", "Solve the warning that is shown."),
+    UserAction(KeyContext.PLAN, "settle", ("s",), "fix", "Fix the warning that is shown."),
     UserAction(KeyContext.PLAN, "text", ("t",), "text", "Show the agent's whole text."),
     UserAction(KeyContext.PLAN, "leave_out", ("l",), "leave out", "Leave it out, or put it back."),
     UserAction(KeyContext.PLAN, "agent", ("a",), "agent", "Give this task to another agent."),
@@ -754,7 +769,7 @@ _ACTIONS = (
         "reply",
         ("r",),
         "ask agent",
-        "Ask the agent to resolve, fix or commit, or go on with a task that cannot land.",
+        "Ask the agent to resolve, fix or commit, or unblock a task that cannot land.",
         writes=True,
     ),
     UserAction(KeyContext.MERGE, "back", ("escape", "n"), "cancel", "Close, and stop a running check."),
@@ -783,7 +798,7 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE, "page_up", ("pageup",), "", "One page up."),
     UserAction(KeyContext.MERGE, "page_down", ("pagedown",), "", "One page down."),
     UserAction(KeyContext.MERGE, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.PICK_TARGET, "accept", ("enter",), "choose", "Choose the ticked lines, or else this one."),
+    _make_accept_action(KeyContext.PICK_TARGET, "choose", "Choose the ticked lines, or else this one."),
     UserAction(KeyContext.PICK_TARGET, "mark", ("tab",), "tick", "Tick this task, or untick it.", gives_way=True),
     UserAction(KeyContext.PICK_TARGET, "back", ("escape",), "cancel", "Close; nothing changes."),
     UserAction(KeyContext.PICK_TARGET, "up", ("up",), "", "Select the line above."),
@@ -805,8 +820,8 @@ _ACTIONS = (
         "Check it, and look for untested changes.",
         gives_way=True,
     ),
-    UserAction(KeyContext.CHECK, "end", ("x",), "stop tries", "Send no more failures back to it.", gives_way=True),
-    UserAction(KeyContext.CHECK, "set_up_project", ("equals_sign",), "set-up", _PROJECT, gives_way=True),
+    UserAction(KeyContext.CHECK, "end", ("x",), "stop retries", "Send no more failures back to it.", gives_way=True),
+    UserAction(KeyContext.CHECK, "set_up_project", ("equals_sign",), "set up", _PROJECT, gives_way=True),
     UserAction(KeyContext.CHECK, "back", ("escape",), "close", "Close; the check continues."),
     UserAction(KeyContext.CHECK, "help", ("question_mark",), "help", _KEYS_HELP),
     UserAction(KeyContext.MERGE_QUEUE, "reply", ("r",), "ask agent", "Send unmerged tasks back to their agents."),

@@ -249,7 +249,7 @@ def _build_registry_lock_entry(lock: RegistryLockState, now: float) -> LockListE
         ),
         ("held for" if lock.status_label == "held" else "unread for", age),
         ("waiting", _NO_TRACE),
-        ("record", lock.record or "unreadable"),
+        ("contents", lock.record or "unreadable"),
     )
     return LockListEntry(
         symbol="!" if lock.is_stuck else "◐",

@@ -355,7 +355,11 @@ def describe_omitted_secrets(secrets: tuple[str, ...]) -> str:
     else:
         omission = f"{names} are secret, so the service file leaves them out"
         fix = f"put each in a private file (0600), set {files} to the path"
-    consequence = "the daemon sends no notifications" if _TOPIC_VARIABLE in secrets else "the daemon sends without it"
+    consequence = (
+        "the background service sends no notifications"
+        if _TOPIC_VARIABLE in secrets
+        else "the background service sends without it"
+    )
     return f"{omission} and {consequence}: {fix}"
 
 

@@ -46,7 +46,7 @@ _KIND_LABELS = {
     "done": "finished",
     "error": "failed",
     "undelivered": "prompt not delivered",
-    "untold": "not told of its messages",
+    "untold": "not notified of its messages",
     "feedback": "pull request",
     "mail": "messages",
     "deaf": "offline, with unread messages",

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
 
-NO_ENGINE = "no daemon runs; open sot-tui, or start one with: sotd run"
+NO_ENGINE = "no background service runs; open sot-tui, or start one with: sotd run"
 
 BRIEF_SECS = 35.0
 """The timeout of a query that programs repeat, or that an agent waits for."""

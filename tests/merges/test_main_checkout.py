@@ -172,7 +172,7 @@ async def test_dialog_names_both_agents_and_waits_for_the_turn_of_the_other(shop
     put_entries(comm_home, second={"root": str(shop.work), "state": "working", "floor": "user"})
     async with joined_dashboard(comm_home, (80, 24)) as opened:
         await open_commit(opened, "second has not finished its turn")
-        assert re.search(r"Works here +@?a\b.*\n.*│ +@?second", opened.screen_text())
+        assert re.search(r"In use by @?a\b.*, @?second", opened.screen_text())
         assert opened.app.screen.explain_why_action_unavailable("confirm")
         put_entries(comm_home, second={"root": str(shop.work), "state": "idle"})
         await opened.until(lambda: "Yes, commit" in opened.screen_text())

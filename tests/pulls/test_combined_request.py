@@ -228,7 +228,7 @@ def test_only_what_passed_and_was_shown_is_pushed(project, forge):
 
     output = project.merge("a", "@b", "@c", "--together", code=1)
 
-    assert "wt/b conflicts with wt/a in same. To send both, let it go on from that work" in output
+    assert "wt/b conflicts with wt/a in same. To send both, open its changes and let it build on that" in output
     (branch,) = list_request_branches(forge)
     assert git(forge, "diff", "--name-only", "main", branch).split() == ["diary", "same"]
     project.save(forge, {"theirs": "x\n"})

@@ -54,14 +54,14 @@ async def test_page_has_what_the_task_sent_and_got_in_order():
         "Asked by Claude Code “Refunds” (open): Which name?",
         "From Claude Code “Refunds” (unread): I renamed total",
         "From sot-tui: [sot-tui] Your user has declined",
-        "Its exchange with @docs was ended: neither changed a file.",
+        "Its thread with @docs was ended: neither changed a file.",
     ]
 
 
 def test_line_and_merge_plan_have_what_is_left_open():
     agent = read(FLEET)[0]
     assert "It has 1 unread message and 1 open question" in list_merge_warnings(FLEET, agent, NOW)
-    assert format_mail_notes(agent, narrow=False) == "1 to answer, 1 unread, exchange ended"
+    assert format_mail_notes(agent, narrow=False) == "1 to answer, 1 unread, thread ended"
     assert format_mail_notes(agent, narrow=True) == "1 to answer"
 
 

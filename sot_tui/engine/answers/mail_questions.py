@@ -72,7 +72,7 @@ def _decline(core: EngineCore, question: questions.AgentToAgentQuestion) -> Comm
             raise
     # Otherwise the question of an agent that was removed would wait for the user forever.
     replying.close_without_reply(core.home, question)
-    return CommandOutcome(True, f"Closed the question. @{question.asker} could not be reached, and was not told")
+    return CommandOutcome(True, f"Closed the question. @{question.asker} could not be reached, and was not notified")
 
 
 def parse_quoted_answer(fleet: Fleet, message: SendMessage) -> AnswerAgentRequest | None:

@@ -143,7 +143,7 @@ def _describe_what_stops(fleet: Fleet, now: float) -> str:
     if count_external_agents_needing_daemon(fleet, now):
         return f"{status}, but no message can be sent until you open sot-tui again"
     if running:
-        return f"{status}, but idle agents are not told of new messages until you open sot-tui again"
+        return f"{status}, but idle agents are not notified of new messages until you open sot-tui again"
     return ""
 
 

@@ -106,7 +106,7 @@ class UsageLimitHandler:
             count = f"{len(due) - len(failures)} of {count}"
         message = f"{count} will continue when the limit resets" if later else f"Told {count} to continue"
         if failures:
-            message += f". Not told: {', '.join(failures)}"
+            message += f". Not continued: {', '.join(failures)}"
         return CommandOutcome(not failures, message)
 
     def _was_told(self, agent: AgentView, stopped_at: float) -> bool:

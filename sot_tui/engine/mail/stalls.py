@@ -45,7 +45,7 @@ BOX_HIDDEN = f"{input_box.NO_BOX}; close any menu there"
 FOREIGN_TEXT = "its input box shows text that you did not type"
 NOTICE_IGNORED = "it has not taken the notice; give it a prompt"
 AFTER_INTERRUPT = "after an interrupt it takes no notice; give it a prompt"
-NO_CHANNEL = "it cannot be told while it is idle; give it a prompt"
+NO_CHANNEL = "it cannot be notified while it is idle; give it a prompt"
 
 _PASSING = (policy.WORKING, policy.STOP_HOOK, input_box.WORKING, LOADING)
 """The beginnings of the wake's reasons that end by themselves."""

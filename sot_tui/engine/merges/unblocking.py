@@ -73,7 +73,7 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
 @command_handler(FollowTasks)
 async def _follow_tasks(context: CommandContext, command: FollowTasks) -> UnblockResult:
     if not (command.predecessors or command.without):
-        raise RefusedError("Name at least one task to go on from")
+        raise RefusedError("Name at least one task to build on")
     agent, *others = (find_task_agent(context, key) for key in (command.agent, *command.predecessors))
     unwanted = [find_task_agent(context, key) for key in command.without]
     fleet = context.core.fleet
@@ -121,11 +121,11 @@ async def _go_on_from(
         message = "Its agent has to resolve a conflict with the work that stays below it"
         return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt, is_conflict=True))
     if remedy.prompt and status.is_sound:  # it lacks nothing, so the conflict is all that its agent has to do
-        message = f"{_name_task(core.fleet, agent)} goes on from {names}, once its agent has resolved the conflict"
+        message = f"{_name_task(core.fleet, agent)} builds on {names}, once its agent has resolved the conflict"
         return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt, is_conflict=True))
     titles = [get_title(other) or labels.display_name(core.fleet, other) for other in others]
     prompt = prompts.build_go_on_prompt(titles, remedy.prompt)
-    return UnblockResult(f"It goes on from {names}, and its agent is told", TaskToSendBack(agent.id, prompt))
+    return UnblockResult(f"It builds on {names}, and its agent is notified", TaskToSendBack(agent.id, prompt))
 
 
 def _name_task(fleet: Fleet, agent: AgentView) -> str:

@@ -135,7 +135,7 @@ def _build_status_for_users_own_inbox(agent: AgentView) -> AgentDisplayStatus:
     if mail.unseen_count:
         summary = f"{mail.unseen_count} message{'s' if mail.unseen_count > 1 else ''} for you"
         return AgentDisplayStatus(State.YOU, State.YOU.value, summary, parse_timestamp(mail.oldest_unseen_at))
-    return AgentDisplayStatus(State.YOU, State.YOU.value, "no new mail", None, doubtful=True)
+    return AgentDisplayStatus(State.YOU, State.YOU.value, "no new messages", None, doubtful=True)
 
 
 def _build_stale_agent_status(agent: AgentView, now: float) -> AgentDisplayStatus:

@@ -72,7 +72,7 @@ def format_mail_notes(agent: AgentView, *, narrow: bool) -> str:
     if agent.mail.unread:
         notes.append(f"{agent.mail.unread} unread")
     if agent.task and agent.task.ended_exchanges:
-        notes.append("exchange ended")
+        notes.append("thread ended")
     return ", ".join(notes[:1] if narrow else notes)
 
 

@@ -12,7 +12,7 @@ from textual.widgets import Button
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog
-from sot_tui.screens.widgets.status_lines import KeyHintLine, list_actions_for_key_hints
+from sot_tui.screens.widgets.status_lines import KeyHintLine
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -37,6 +37,7 @@ class ConfirmDialog(YesNoDialog[int]):
     """A confirmation dialog. Returns 1 for the main action, 2 for the alternative, `DISCARD`, or 0 if cancelled."""
 
     KEY_CONTEXT = KeyContext.CONFIRM
+    HIDES_UNAVAILABLE_KEYS = True
     AUTO_FOCUS = "#confirm-no"
     MAX_WIDTH = 76
     SCROLLED = "confirm-body"
@@ -69,6 +70,7 @@ class ConfirmDialog(YesNoDialog[int]):
         self._third_verb = other_verbs[1] if len(other_verbs) > 1 else ""
         self._focus_confirm = focus_confirm
         self._offers_discard = offers_discard
+        self._scrolls = False
 
     def compose(self) -> ComposeResult:
         with Vertical(id="confirm", classes="dangerous" if isinstance(self._verb, Dangerous) else ""):
@@ -112,9 +114,19 @@ class ConfirmDialog(YesNoDialog[int]):
             text = self._format_consequences(width - 1)  # the scrollbar takes a cell
         self.set_widget_text("confirm-lines", text)
         self._scrollable_body.styles.max_height = room
-        self.get_cached_child("keys", KeyHintLine).show_hints(
-            action for action in list_actions_for_key_hints(self.KEY_CONTEXT) if scrolls or action.name != "down"
-        )
+        self._scrolls = scrolls
+        self.update_key_hint_line()
+
+    def should_show_key_hint(self, name: str) -> bool:
+        if self.is_text_field_focused:
+            return name in {"submit", "back"}  # the field takes the other keys
+        return self._scrolls if name == "down" else super().should_show_key_hint(name)
+
+    def explain_why_action_unavailable(self, name: str) -> str:
+        # Without a field, Ctrl+S may be a second press that was meant for the text box which opened this dialog.
+        if name == "submit" and not self.is_text_field_focused:
+            return "Choose one of the buttons"
+        return super().explain_why_action_unavailable(name)
 
     def _format_consequences(self, width: int) -> Content:
         label_cells = max(show.cell_width(label) for label, _ in self._lines) + 2
@@ -146,6 +158,8 @@ class ConfirmDialog(YesNoDialog[int]):
     def action_confirm(self) -> None:
         """Take the main action, unless its button is disabled."""
         self.get_cached_child("confirm-yes", Button).press()
+
+    action_submit = action_confirm
 
     def action_confirm_alternative(self) -> None:
         self.get_cached_child("confirm-other" if self._other_verb else "confirm-discard", Button).press()

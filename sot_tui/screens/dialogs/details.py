@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 _MAX_WIDTH = 90
-_LABEL_CELLS = 11
+_LABEL_CELLS = 13
 _MAX_LINES = 12
 
 

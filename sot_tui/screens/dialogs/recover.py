@@ -122,7 +122,6 @@ class LockRecoveryDialog(YesNoDialog[None]):
             ("holder", lock.holder or lock.phase.value),
             ("proof", lock.verdict or "none"),
             ("age", f"{lock.status_label} for {format_age(lock.held_seconds(self.machine_state.now()))}"),
-            ("record", lock.record or "unreadable"),
         ]
         width = self.usable_width(_MAX_WIDTH)
         lines = [

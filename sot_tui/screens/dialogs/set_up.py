@@ -30,8 +30,11 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 SERVER = "https://ntfy.sh"
-_OFFERS = {"hooks": ("set_up_terminals", "for other terminals"), "pushes": ("set_up_phone", "for phone alerts")}
-"""Keep these short: together they must fit on one 50-column line."""
+_OFFERS = {
+    "hooks": ("set_up_terminals", "to set up agents that run outside sot-tui"),
+    "pushes": ("set_up_phone", "for phone notifications"),
+}
+"""Keep these short: together they must fit on one 80-column line."""
 _UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
 
 

@@ -28,7 +28,6 @@ if TYPE_CHECKING:
 
 SCROLLED_ROWS = 3
 """The fewest rows in which a list can scroll: an entry, with a count of the hidden ones above and below it."""
-_SETTLED = "dealt with"
 MAX_SUMMARY_ROWS = 3
 """The maximum number of rows for a need's summary."""
 
@@ -181,7 +180,7 @@ class AgentListRowArranger:
     def format_heading(self, section: AgentListSection, keys: Collection[str]) -> str:
         """Return the heading above these entries. It counts the agents that no longer belong there."""
         is_settled = section is AgentListSection.NEEDS and self.settled.issuperset(keys)
-        text = _SETTLED.capitalize() if is_settled else name_section(section)
+        text = "No longer needs you" if is_settled else name_section(section)
         held = len(self.held.intersection(keys))
         return f"{text} · {held} held while you mark" if held else text
 
@@ -230,7 +229,7 @@ class AgentListRowArranger:
             if section is AgentListSection.NEEDS:
                 label = "needs you" if count == 1 else "need you"
                 if not hides_need:
-                    label = _SETTLED
+                    label = f"no longer {label}"
             parts.append(f"{count} {more}{label}")
         return AgentListRow(
             ListRowKind.FOLD,

@@ -19,7 +19,7 @@ from sot_tui.screens.list import accepted, pane_actions, replying, wording
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
 from sot_tui.screens.merges import obstacle_text
 from sot_tui.screens.planned import wording as planned
-from sot_tui.screens.prompts.recipients import can_write_to
+from sot_tui.screens.prompts.recipients import can_write_to, explain_why_cannot_write_to
 from sot_tui.screens.reviews import status_text
 
 if TYPE_CHECKING:
@@ -129,7 +129,7 @@ class ActionAvailability:
         # These cases need no selected agent that is running, so they come before the checks that demand one.
         if self.list_planned_targets(name) and not selection.selected_agent_machine_state.outage:
             return ""
-        if (name == "merge" and selection.entries_to_merge) or (name == "changes" and self._can_open_round(line)):
+        if (name == "merge" and selection.entries_to_merge) or (name == "changes" and self._can_open_next_task(line)):
             return ""
         if name == "undo" and accepted.is_rejected(line):
             return ""
@@ -140,8 +140,8 @@ class ActionAvailability:
             return planned.explain_not_started(line.caption)
         return self._why_unavailable_for_agents(name)
 
-    def _can_open_round(self, line: AgentListEntry | None) -> bool:
-        """Return whether the review opens although the selected line has no folder."""
+    def _can_open_next_task(self, line: AgentListEntry | None) -> bool:
+        """Return whether the changes screen opens although the selected line has no folder."""
         machine = self._selection.selected_agent_machine_state
         if line is None or line.agent.is_user:
             return any(other.awaits_decision for other in machine.dashboard.all_agents.entries.values())
@@ -247,8 +247,8 @@ class ActionAvailability:
             return "" if len(list_identical_requests(fleet, agent)) > 1 else "No other task asks for the same command"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
-        if (name == "copy" and not agent.is_registered) or (name == "reply" and not can_write_to(line)):
-            return f"{line.caption} cannot get messages until it runs sot-tui join"
+        if name == "reply":
+            return explain_why_cannot_write_to(line)
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.caption} has no finished work to mark as seen"
         if name == "snooze" and agent.status(now).has_usage_limit_reset(now):
@@ -259,7 +259,12 @@ class ActionAvailability:
             )
         if name in {"shell", "changes", "feedback", "review"} and not (agent.is_local and (agent.root or agent.row)):
             return f"{line.caption} has no folder on this machine"
-        return "That is not a valid address" if name == "copy" and not is_valid_handle(agent.address) else ""
+        return self._why_address_cannot_be_copied(line) if name == "copy" else ""
+
+    def _why_address_cannot_be_copied(self, line: AgentListEntry) -> str:
+        if not line.agent.is_registered:
+            return f"{line.caption} has no address"
+        return "" if is_valid_handle(line.agent.address) else "That is not a valid address"
 
     def _why_terminal_action_unavailable(self, name: str, line: AgentListEntry) -> str:
         """Check an action that normally needs the agent to run in one of the daemon's terminals."""
@@ -324,7 +329,9 @@ class ActionAvailability:
                 )
             case "changes" | "merge":
                 fleet = machine_state.dashboard.get_machine(line).fleet
-                has_tasks = bool(self._selection.entries_to_merge) if name == "merge" else self._can_open_round(line)
+                has_tasks = (
+                    bool(self._selection.entries_to_merge) if name == "merge" else self._can_open_next_task(line)
+                )
                 git = status_text.find_git_status(fleet, line)
                 pull = line.agent.pull_request.pull if line else None
                 return has_tasks or bool(git and (git.top if name == "changes" else git.can_merge or pull))
@@ -394,6 +401,4 @@ class ActionAvailability:
         return self._label_key_for_task(action.name, line) or action.label
 
     def _label_key_for_task(self, name: str, line: AgentListEntry | None) -> str:
-        if name == "changes" and self._can_open_round(line):
-            return "review"
         return "reopen" if name == "undo" and accepted.is_rejected(line) else ""

@@ -22,6 +22,7 @@ from sot_tui.engine.client import (
     StopAgentTerminal,
 )
 from sot_tui.fleet.labels import spell_agent_kind
+from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.dialogs.confirm import DISCARD, ConfirmDialog, Dangerous
@@ -286,7 +287,7 @@ def _describe_busy_shells(agents: Sequence[_AgentToEnd], *, can_discard: bool = 
     marked = {(agent.entry.machine, agent.terminal.id) for agent in agents if agent.terminal}
     fate = "keeps running, but Discard ends it" if can_discard else "keeps running"
     return [
-        ("Shell", f"“{shell.shell_command}” {fate}.")
+        ("Shell", f"{quote_title(shell.shell_command)} {fate}.")
         for agent in agents
         for shell in agent.busy_shells
         if (agent.entry.machine, shell.id) not in marked

@@ -41,7 +41,7 @@ class ListActions(ActionGroup):
         self._screen.refresh_on_clock_tick()
 
     def action_mark(self) -> None:
-        self._selection.toggle_mark()
+        self._selection.toggle_mark(lambda name: not self._screen.explain_why_action_unavailable(name))
 
     def action_mark_seen(self) -> None:
         self._seen.mark_seen(self._selection.get_selected_entry_or_raise())

@@ -27,6 +27,15 @@ if TYPE_CHECKING:
 _FOLLOW_TOP_SECS = 3.0
 """How long the selection follows the top entry at startup, while terminals, sessions and mail are still being read."""
 
+_NOTHING_MARKED = "Nothing is marked"
+_EFFECTS_ON_MARKED = {
+    "reply": "writes to them",
+    "wall": "shows them",
+    "merge": "merges them",
+    "end": "ends them",
+    "back": "unmarks",
+}
+
 
 class NextAgentCandidate(NamedTuple):
     """One entry of the agent list, reduced to the fields that `choose_next_agent` needs."""
@@ -83,6 +92,7 @@ class AgentSelection:
         on_pick: Callable[[str], None] = lambda _: None,
     ) -> None:
         self._machine_state = machine_state
+        self._explanation_of_marks = ""
         self._on_move = on_move
         self._on_pick = on_pick
         self._in_use = in_use
@@ -158,8 +168,11 @@ class AgentSelection:
     def entries_to_merge(self) -> list[AgentListEntry]:
         return accepted.list_marked_or_accepted(self._machine_state)
 
-    def toggle_mark(self) -> None:
-        """Mark or unmark the selected agent. Marking finished work also accepts it."""
+    def toggle_mark(self, is_possible: Callable[[str], bool] = lambda _: True) -> None:
+        """Mark or unmark the selected agent. Marking finished work also accepts it.
+
+        `is_possible` says whether an action would run, so that the message names no key that would be refused.
+        """
         state = self._machine_state
         line = self.get_selected_entry_or_raise()
         was_accepted = accepted.is_accepted(line)
@@ -174,12 +187,13 @@ class AgentSelection:
                 message = f"Marked, and accepted for the next merge. {key_label_for('mark')} takes that back"
         self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
-        state.show_success(message or _explain_marks(len(state.dashboard.marked)))
+        self._explanation_of_marks = _explain_marks(len(state.dashboard.marked), is_possible)
+        state.show_success(message or self._explanation_of_marks)
 
     def hide_explanation_of_marks(self) -> None:
         """Clear the status line if it lists the keys for marked agents. Any other message stays."""
         dashboard = self._machine_state.dashboard
-        if dashboard.last_outcome and dashboard.last_outcome.message == _explain_marks(len(dashboard.marked)):
+        if dashboard.last_outcome and dashboard.last_outcome.message == self._explanation_of_marks:
             dashboard.last_outcome = None
 
     def clear_filter_or_marks(self) -> None:
@@ -190,7 +204,7 @@ class AgentSelection:
             self._machine_state.dashboard.marked.clear()
             if had_marks:
                 kept = ". What you accepted stays accepted" if self.entries_to_merge else ""
-                self._machine_state.show_success(_explain_marks(0) + kept)
+                self._machine_state.show_success(_NOTHING_MARKED + kept)
             self.show_entries_matching_filter()
             self.lines.repaint()
 
@@ -362,10 +376,8 @@ class AgentSelection:
         return line.why is AttentionReason.BLOCKED and machine.get_time_user_answered_agent(line.agent) is None
 
 
-def _explain_marks(count: int) -> str:
+def _explain_marks(count: int, is_possible: Callable[[str], bool]) -> str:
     if not count:
-        return "Nothing is marked"
-    return (
-        f"{count} marked: {key_label_for('reply')} writes to them, {key_label_for('wall')} shows them, "
-        f"{key_label_for('merge')} merges them, {key_label_for('end')} ends them, {key_label_for('back')} unmarks"
-    )
+        return _NOTHING_MARKED
+    hints = (f"{key_label_for(name)} {effect}" for name, effect in _EFFECTS_ON_MARKED.items() if is_possible(name))
+    return f"{count} marked: {', '.join(hints)}"

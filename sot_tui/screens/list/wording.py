@@ -239,22 +239,32 @@ def format_note_below_terminal(fleet: Fleet, line: AgentListEntry, now: float) -
         if line.agent.queue.continuation:
             advice = f"To cancel, remove its prompt with {key_label_for('queue')}"
         summary = show.make_sanitized_content(format_agent_summary(fleet, line, now))
+        if not fleet.is_host:
+            return summary
         return summary + show.make_sanitized_content(f" · {advice}", "$second")
     if line.state not in {State.ENDED, State.ERROR, State.INTERRUPTED}:
         return Content("")
     ago = f", {format_age(now - verdict.since)} ago" if verdict.since else ""
-    keys = []
-    if was_agent_turn_interrupted(fleet, line, now):
-        keys.append(f"{key_label_for('continue_agents')} continues it")
-    if verdict.is_logged_out:
-        keys.append(f"log in again, then {key_label_for('continue_agents')} continues all")
-    if line.state is State.ENDED:
-        keys += [f"{key_label_for('run_again')} runs it again", f"{key_label_for('end')} removes it"]
-    if line.why:
-        keys.append(f"{key_label_for('snooze')} snoozes it")
+    keys = _list_keys_for_stopped_agent(fleet, line, now)
     style = "$error" if line.why else ""
     summary = show.make_sanitized_content(format_agent_state_and_summary(fleet, line, now) + ago, style)
     return summary + show.make_sanitized_content("".join(f" · {key}" for key in keys), "$second")
+
+
+def _list_keys_for_stopped_agent(fleet: Fleet, line: AgentListEntry, now: float) -> list[str]:
+    """Return what the user can do about it. A read-only dashboard would refuse all of that."""
+    if not fleet.is_host:
+        return []
+    keys = []
+    if was_agent_turn_interrupted(fleet, line, now):
+        keys.append(f"{key_label_for('continue_agents')} continues it")
+    if line.agent.status(now).is_logged_out:
+        keys.append(f"log in again, then {key_label_for('continue_agents')} continues all")
+    if line.state is State.ENDED and line.agent.row:
+        keys += [f"{key_label_for('run_again')} runs it again", f"{key_label_for('end')} removes it"]
+    if line.why:
+        keys.append(f"{key_label_for('snooze')} snoozes it")
+    return keys
 
 
 def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now: float, reason: str) -> Content:
@@ -264,11 +274,10 @@ def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now
     if line.state is State.YOU:
         advice = f"Press {key_label_for('open')} to open your messages"
     elif line.state is State.STALE:
-        advice = (
-            f"{_capitalize_first(build_display_status(fleet, line.agent, now).summary)}. Press "
-            f"{key_label_for('end')} to remove it"
-        )
-    elif was_agent_turn_interrupted(fleet, line, now):
+        advice = _capitalize_first(build_display_status(fleet, line.agent, now).summary)
+        if fleet.is_host:
+            advice += f". Press {key_label_for('end')} to remove it"
+    elif fleet.is_host and was_agent_turn_interrupted(fleet, line, now):
         advice = f"Press {key_label_for('continue_agents')} to continue it"
     elif line.agent.row:
         advice = f"No terminal to show: {reason}" if reason else ""

@@ -69,13 +69,13 @@ def explain_why_unread(book: AddressBook, address: str) -> str:
 
 
 def describe_delivery(message: InboxMessage) -> str:
-    """Describe each step, as in "Delivered, agent told, read". Unknown steps are left out."""
+    """Describe each step, as in "Delivered, agent notified, read". Unknown steps are left out."""
     if message.kind is MessageKind.UNPARSED:
         return "In the inbox"
     facts = ["Delivered"]
     if message.was_woken is YesNoUnknown.YES:
-        facts.append("agent told")
+        facts.append("agent notified")
     elif message.was_woken is YesNoUnknown.NO:
-        facts.append("agent not told yet")
+        facts.append("agent not notified yet")
     facts.append("read" if message.read else "not read yet")
     return ", ".join(facts)

@@ -93,7 +93,7 @@ class Conversations(Listing):
         if asked and not self.party:
             details.append(f"{pluralize(asked, 'question')} for you")
         if self.entries:
-            details.append(pluralize(len(self.entries), "conversation"))
+            details.append(pluralize(len(self.entries), "thread"))
         if left_out:
             details.append(f"search to find {left_out:,} older ones")
         return details

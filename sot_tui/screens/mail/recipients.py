@@ -41,7 +41,7 @@ def explain_why_not_online(fleet: Fleet, to: str, now: float) -> str:
     if agent and can_mail_resume(fleet, agent, now):
         return f"@{to} has finished; your message resumes it"
     if agent and (agent.is_resting or agent.end_reason):
-        return f"@{to} has stopped; mail waits until it resumes"
+        return f"@{to} has stopped; messages wait until it resumes"
     return ""
 
 

@@ -193,10 +193,10 @@ class MessagesScreen(BaseScreen[None]):
         listing = self.listing
         if listing.pending:
             return [*listing.describe(), "loading …"]
-        # Otherwise the conversation on the page could be taken for the selected agent's.
+        # Otherwise the thread on the page could be taken for the selected agent's.
         has_only_others = listing.entries and all(self._agent not in entry.thread.parties for entry in listing.entries)
         if self._agent and self._lists_everything and has_only_others and not listing.problems:
-            return [*listing.describe(), f"none with {self._agent_name}"]
+            return [*listing.describe(), f"{self._agent_name} has no messages"]
         return listing.describe()
 
     @property
@@ -317,7 +317,7 @@ class MessagesScreen(BaseScreen[None]):
             "answer": (self.pane.question is None, "No question with choices for you is in sight"),
             "pane_right": (self.pane.view.has_focus, "There is nothing further right"),
             "messages": (not self._agent, "Go back and select an agent first"),
-            "threads": (self._lists_everything, "These are all conversations"),
+            "threads": (self._lists_everything, "These are all threads"),
             "next_unread": (not self._list_unread(), "You have no unread messages here"),
         }
         is_blocked, reason = obstacles.get(name, (False, ""))

@@ -69,8 +69,9 @@ def list_commands(plan: PlannedMerge) -> list[tuple[str, str]]:
 def render_facts(plan: PlannedMerge, agents: Sequence[AgentListEntry], width: int) -> list[Content]:
     """Render who works in the checkout, what will run, and any reason to wait. Nothing is cut short."""
     preview = plan.preview
+    users = ", ".join(map(_name_agent, agents))
     facts = [
-        *(("" if position else "Works here", _name_agent(entry)) for position, entry in enumerate(agents)),
+        ("Folder", f"In use by {users}" if users else ""),
         *list_commands(plan),
         ("Report", preview.headline or ""),
         ("Left out", "; ".join(preview.stray_work)),

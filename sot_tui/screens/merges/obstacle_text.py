@@ -44,7 +44,7 @@ def describe_way_on(line: AgentListEntry) -> str:
     """Name the keys for a task of which `describe_obstacle` has something to say."""
     onward, accept, reject = (key_label_for(name, KeyContext.CHANGES) for name in ("feedback", "accept_task", "end"))
     if not line.is_blocked:
-        return f"In the review, {accept} accepts it to be landed again, and {reject} rejects it"
+        return f"In its changes, {accept} accepts it to be landed again, and {reject} rejects it"
     return f"Press {onward} to {_get_way_on(line).description}"
 
 

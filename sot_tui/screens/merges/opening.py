@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.facts import is_landing_from_shell
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import find_unresolved_merge
@@ -96,7 +95,7 @@ def open_merge_dialog(
     for entry in entries:
         fleet = dashboard.get_machine(entry).fleet
         if is_landing_from_shell(fleet, entry.agent):
-            machine_state.show_error(f"{labels.display_name(fleet, entry.agent)} is being merged from the command line")
+            machine_state.show_error(f"{entry.caption} is being merged from the command line")
             return
         merge = find_unresolved_merge(fleet.merges, entry.agent.id)
         if merge and merge.is_pending and merge.is_commit and len(entries) == 1:

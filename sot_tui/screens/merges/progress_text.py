@@ -98,7 +98,7 @@ def format_merge_summary_for_agent_list(fleet: Fleet, line: AgentListEntry, now:
     if is_landing_from_shell(fleet, line.agent):
         return "Being merged from the command line"
     if line.is_offered:
-        return f"Its work is still on {line.machine or fleet.host}. {key_label_for('merge')} fetches it"
+        return f"Its work is still on {line.machine or fleet.host}. Merging fetches it"
     merge = _find_unresolved_merge_of_agent(fleet, line)
     if merge is None or line.why not in {None, AttentionReason.DONE} or line.state in {State.WORKING, State.BLOCKED}:
         return ""

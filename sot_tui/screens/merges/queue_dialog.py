@@ -9,7 +9,7 @@ from textual import on, work
 from textual.containers import Vertical
 
 from sot_tui.engine.client import CancelMerges, DismissFinishedMerge, MergeOutputTail, ReadMergeOutput
-from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.merges import MergeState, is_below_later_landing
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.screens import show
@@ -337,7 +337,16 @@ class MergeQueueDialog(Dialog[None]):
             return bool(
                 item.find_folder_in_request()
             ), "It is in no open pull request. Once one is merged, use git revert"
+        if item.merge.is_commit:
+            return False, "Only a merge can be undone here. To take a commit back, use git revert"
         return item.merge.state is MergeState.MERGED, "Select a merge that has landed"
+
+    def should_show_key_hint(self, name: str) -> bool:
+        """Offer no undo below newer work. The key still asks git, since the user may have taken that work back."""
+        item = self._selected_merge
+        if name == "undo" and item and is_below_later_landing(item.merge, item.machine.fleet.merges.values()):
+            return False
+        return super().should_show_key_hint(name)
 
     @work(group=OPENING, exit_on_error=False)
     async def action_reply(self) -> None:

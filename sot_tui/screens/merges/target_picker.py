@@ -29,8 +29,8 @@ T = TypeVar("T")
 
 _BAR_CELLS = 2
 _CHAIN_NOTE = (
-    "It gets their files, its agent is told, and they land together. "
-    "Of several, each builds on the one before, and cannot land without it."
+    "It gets their files, its agent is notified, and they land together. "
+    "If you tick several, each builds on the one before, and cannot land without it."
 )
 
 
@@ -147,7 +147,7 @@ class MachinePicker(_FilteredPicker[str | None]):
 
 
 class PredecessorChoice(NamedTuple):
-    """The ids of the tasks that one is to go on from, and of those that it is no longer to build on."""
+    """The ids of the tasks that one is to build on, and of those that it is no longer to build on."""
 
     added: tuple[str, ...]
     removed: tuple[str, ...]
@@ -160,7 +160,7 @@ class PredecessorPicker(_FilteredPicker[PredecessorChoice | None]):
     """
 
     def __init__(self, machine_state: MachineState, title: str, candidates: Sequence[Candidate]) -> None:
-        super().__init__(machine_state, f"From which tasks does {title} go on?", _CHAIN_NOTE)
+        super().__init__(machine_state, f"Which tasks shall {title} build on?", _CHAIN_NOTE)
         self._candidates = {candidate.agent.id: candidate for candidate in candidates}
         self._below = {candidate.agent.id for candidate in candidates if candidate.is_below}
         self._ticked = self._below | {candidate.agent.id for candidate in candidates if candidate.reason}
@@ -187,8 +187,8 @@ class PredecessorPicker(_FilteredPicker[PredecessorChoice | None]):
             return action.label
         added, removed = self._choice
         if added:
-            return f"go on from {pluralize(len(self._ticked), 'ticked task')}"
-        return f"do without {pluralize(len(removed), 'task')}" if removed else "go on from this one"
+            return f"build on {pluralize(len(self._ticked), 'ticked task')}"
+        return f"do without {pluralize(len(removed), 'task')}" if removed else "build on this one"
 
     @on(LineList.Clicked)
     def action_mark(self) -> None:

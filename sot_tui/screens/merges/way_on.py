@@ -42,10 +42,10 @@ def find_way_on(machine: MachineState, proposal: MergeProposal) -> WayOn | None:
         if line.is_blocked:
             return WayOn(line, obstacle_text.label_key(line).capitalize(), unblocks=True)
         if preview.needs_review or proposal.explain_unseen_work(preview):
-            return WayOn(line, "Review it")
+            return WayOn(line, "Read its changes")
         predecessor = _find_undecided_predecessor(machine, line, preview)
         if predecessor:
-            return WayOn(predecessor, "Review the task before it")
+            return WayOn(predecessor, "Read the task before it")
     return None
 
 

@@ -107,8 +107,9 @@ class PromptBoxWithQueueSummary(Vertical):
         queue = line.agent.queue if line else NO_QUEUE
         self._queue_line.display = bool(queue.prompts)
         if queue.prompts:
+            summary = "Its task is not sent yet" if queue.holds_only_first_task else f"{len(queue.prompts)} queued"
             parts = (
-                show.make_sanitized_content(f"{len(queue.prompts)} queued", "b"),
+                show.make_sanitized_content(summary, "b"),
                 show.make_sanitized_content(
                     explain_why_prompt_queue_is_waiting(queue, self._machine_state.now()),
                     "b" if queue.pause_reason else "",
@@ -202,6 +203,8 @@ class PromptBoxWithQueueSummary(Vertical):
 
 def format_queued_prompt_count(queue: PromptQueue, *, narrow: bool) -> str:
     """Format a queue's length for the agent list, such as "2 queued, paused"."""
+    if queue.holds_only_first_task:
+        return "not sent yet" if narrow else "task not sent yet"
     count = len(queue.prompts)
     if queue.pause_reason:
         return f"{count} paused" if narrow else f"{count} queued, paused"

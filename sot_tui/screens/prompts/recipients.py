@@ -32,6 +32,15 @@ def can_write_to(line: AgentListEntry) -> bool:
     return line.agent.accepts_prompts or line.agent.is_registered
 
 
+def explain_why_cannot_write_to(line: AgentListEntry) -> str:
+    """Return why an entry accepts neither prompts nor messages, or "" if it accepts either."""
+    if can_write_to(line):
+        return ""
+    if not line.program_is_agent:
+        return f"{line.caption} is not an agent, so it cannot get messages or prompts"
+    return f"{line.caption} cannot get messages, as it has no address. Ask it to run sot-tui join"
+
+
 def recipient_for_agent(line: AgentListEntry) -> str:
     """Return the recipient id for writing to an agent: its prompt queue's key or, without a queue, its mail address.
 

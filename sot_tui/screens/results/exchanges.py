@@ -29,7 +29,7 @@ _COMMAND = r"`(?s:.*?)`"
 """A project's command in backticks. It may have several lines."""
 _FAILS_IN_LANDING = r".* fails on (?:a clean checkout of|\S+ merged with) "
 _FAILURE_PROMPTS = {
-    re.compile(r"Your task now goes on from the work of:"): "It was told to go on from the work of other tasks.",
+    re.compile(r"Your task now goes on from the work of:"): "It was asked to build on other tasks.",
     re.compile(r"Your branch \S+ builds on work that I have rejected"): "It did not apply without the rejected work.",
     re.compile(rf"[^`\n]*{_COMMAND} ran on a clean copy of your work, "): "The check had failed.",
     re.compile(f"The check {_COMMAND}{_FAILS_IN_LANDING}"): "The check had failed.",

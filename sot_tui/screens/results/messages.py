@@ -55,7 +55,7 @@ def describe_messages(fleet: Fleet, agent: AgentView, messages: Sequence[InboxMe
     if len(messages) > _MAX_SHOWN:
         lines.insert(0, f"({len(messages) - _MAX_SHOWN} earlier ones are left out)")
     ended = agent.task.ended_exchanges if agent.task else ()
-    lines += [f"Its exchange with {_name_agent(fleet, other)} was ended: neither changed a file." for other in ended]
+    lines += [f"Its thread with {_name_agent(fleet, other)} was ended: neither changed a file." for other in ended]
     return "\n".join(lines)
 
 

@@ -138,7 +138,9 @@ class TaskPage:
             _describe_obstacle(fleet, line, now)._replace(role=PartRole.OBSTACLE),
             *exchanges[:_EXCHANGE_PARTS],
             PagePart("Messages", describe_messages(fleet, line.agent, self._messages if is_read else [])),
-            PagePart("After mail", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True),
+            PagePart(
+                "Later answer", _get_answer_after_mail(line, self._exchanges if is_read else []), is_markdown=True
+            ),
             _describe_need(line),
             _describe_missing_report(line, now),
             _describe_check(line),
@@ -283,7 +285,7 @@ def _propose_predecessors(fleet: Fleet, line: AgentListEntry, answer: str, now: 
     proposed = predecessors.list_proposed(fleet, line.agent, answer, now) if is_open and not line.is_blocked else []
     names = " and ".join(quote_title(other.title) for other in proposed)
     key = key_label_for("target", KeyContext.CHANGES)
-    text = f"In the review, {key} lets it go on from {names}. They then land together."
+    text = f"In its changes, {key} lets it build on {names}. They then land together."
     return PagePart("Next", text if proposed else "", "second")
 
 

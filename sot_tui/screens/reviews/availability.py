@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.list import accepted
-from sot_tui.screens.prompts.recipients import can_write_to
+from sot_tui.screens.prompts.recipients import explain_why_cannot_write_to
 from sot_tui.screens.reviews.review_pass import ReviewPass, Verdict
 from sot_tui.screens.reviews.status_text import label_merge_key
 
@@ -100,11 +100,8 @@ class ReviewAvailability:
         line = task.line
         if line is None:
             return f"{task.name} is no longer in the list"
-        if not can_write_to(line):
-            return (
-                f"{task.name} cannot get messages until it runs sot-tui join. Press "
-                f"{key_label_for('copy', KeyContext.CHANGES)} to copy the comments"
-            )
+        if reason := explain_why_cannot_write_to(line):
+            return f"{reason}. Press {key_label_for('copy', KeyContext.CHANGES)} to copy the comments"
         return "Your comments are being sent" if task.comments.is_sending else ""
 
     def should_show_key_hint(self, name: str) -> bool:

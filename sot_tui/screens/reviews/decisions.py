@@ -25,7 +25,7 @@ from sot_tui.screens.merges import follow_up, obstacle_text, unblocking
 from sot_tui.screens.merges.target_picker import PredecessorPicker
 from sot_tui.screens.planned import task_actions
 from sot_tui.screens.prompts.bar import PromptBoxWithQueueSummary
-from sot_tui.screens.prompts.recipients import can_write_to, get_prompt_draft
+from sot_tui.screens.prompts.recipients import explain_why_cannot_write_to, get_prompt_draft
 from sot_tui.screens.prompts.sending import wait_until_queued
 from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog
 from sot_tui.screens.reviews.review_pass import ReviewPass, Verdict
@@ -264,7 +264,7 @@ class TaskDecisions(ActionGroup):
             return
         candidates = predecessors.list_candidates(state.fleet, line.agent, self._page.last_answer, state.now())
         if not candidates:
-            state.show_error("This project has no other finished task that it could go on from")
+            state.show_error("This project has no other finished task that it could build on")
             return
         picker = PredecessorPicker(state, quote_title(line.title), candidates)
         chosen = await self._screen.push_screen_and_await_result(picker)
@@ -312,8 +312,8 @@ class TaskDecisions(ActionGroup):
             return self._explain_why_it_cannot_be_rejected(line)
         if name == "target" and not (line.task_status and line.has_page):
             return f"{line.caption} has not finished"
-        if name == "reply" and not (can_write_to(line) or self._has_open_dialog(line)):
-            return f"{line.caption} cannot get messages until it runs sot-tui join"
+        if name == "reply" and not self._has_open_dialog(line):
+            return explain_why_cannot_write_to(line)
         return ""
 
     def _explain_why_it_cannot_be_accepted(self, line: AgentListEntry) -> str:
@@ -332,7 +332,7 @@ class TaskDecisions(ActionGroup):
         if not (line.task_status and line.has_page):
             return f"{line.caption} has no result to reject. {how_to_end}"
         if not self.machine_state.fleet.keeps_decisions:
-            return f"Its daemon is too old to reject tasks. {how_to_end}"
+            return f"Its background service is too old to reject tasks. {how_to_end}"
         return ""
 
     def _explain_why_nothing_can_be_undone(self) -> str:

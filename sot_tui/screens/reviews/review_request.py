@@ -42,7 +42,10 @@ async def request_or_cancel_review(screen: BaseScreen[None], machine: MachineSta
         ("Reviewer", "Reads a copy of the work, without the files that your rules deny. It cannot write."),
         (
             "Sent",
-            f"Your prompts, the diff and the files it reads go to its provider in this project, by default {vendors}.",
+            (
+                "Your prompts, the changes and the files it reads go to its provider in this project, "
+                f"by default {vendors}."
+            ),
         ),
         ("Findings", f"Arrive as draft comments.{replaces}"),
     )

@@ -133,7 +133,7 @@ class ArrivedDiffView(BaseScreen[None]):
 
     def explain_why_action_unavailable(self, name: str) -> str:
         if name not in _ACTIONS:
-            return f"This diff can only be read. Press {actions.key_label_for('back', self.KEY_CONTEXT)} to go back"
+            return f"These changes can only be read. Press {actions.key_label_for('back', self.KEY_CONTEXT)} to go back"
         if name == "to_files" and not self._has_sidebar:
             return "The window is too narrow for the list of files"
         return ""

@@ -157,7 +157,7 @@ class GridTile(Vertical):
         elif view.is_typing:
             note = "typing · cropped" if is_cropped else "typing"
         elif is_cropped and self.has_class("here"):
-            note = f"cropped: {key_label_for('zoom', KeyContext.WALL)} zooms"
+            note = f"cropped: {key_label_for('zoom', KeyContext.WALL)} full screen"
         else:
             note = "cropped" if is_cropped else ""
         if note != self._note:

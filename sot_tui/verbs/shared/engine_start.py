@@ -47,6 +47,6 @@ def _start_service() -> None:
     try:
         started = runner.run_program([sotd, "stdio-bridge", "--start"], _START_SECS)
     except OSError as error:
-        raise RefusedError(f"the daemon could not be started: {describe_error(error)}") from error
+        raise RefusedError(f"the background service could not be started: {describe_error(error)}") from error
     if started.code:
         raise RefusedError(started.stderr.decode(errors="replace").strip().removeprefix("sotd: "))

@@ -26,7 +26,7 @@ def showing_as_landing(home: CommHome, agents: Iterable[AgentView]) -> Iterator[
         try:
             notice.enter_context(announce_landing(os.environ, folders))
         except OSError as error:  # the landing's own guards still refuse work that changes under it
-            print_stderr(f"note: the dashboard is not told of this landing: {describe_error(error)}")
+            print_stderr(f"note: the dashboard is not notified of this landing: {describe_error(error)}")
         update_engine(home, os.environ)
         yield
         # The engine learns the result while the notice still stands, so a task is not for review in between.

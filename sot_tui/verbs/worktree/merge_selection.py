@@ -51,11 +51,14 @@ class ProjectTasks:
         accepted = self._list_accepted() if self._args.has_option("--accepted") else []
         self._warn_of_lost_folders()
         option = "--passed" if wants_passed else "--accepted"
-        for machine in list_servers_with_open_tasks(self._common):
+        servers = list_servers_with_open_tasks(self._common)
+        for machine in servers:
             _report_left_out(f"the tasks on {machine}; for those: sot-tui --on {machine} merge {option}")
-        if not (passed or accepted):
-            raise RefusedError(self._explain_why_there_are_none())
-        return passed, accepted
+        if passed or accepted:
+            return passed, accepted
+        if servers:  # the note above says what to do
+            raise RefusedError("No work on this machine is known to be ready to land")
+        raise RefusedError(self._explain_why_there_are_none())
 
     def _list_passed(self) -> list[AgentView]:
         checks = filter(None, (get_current_check(agent, self._now) for agent in get_roster(self._fleet).listed))

@@ -27,7 +27,7 @@ Examples:
 Usage: sot-tui review @AGENT [--by REVIEWER] [--json | --after-check]
        sot-tui review @AGENT --cancel
 
-The reviewer's provider gets your prompts, the diff and the files that it may read. The reviewer cannot write.
+The reviewer's provider gets your prompts, the changes and the files that it may read. The reviewer cannot write.
 Its findings become draft comments in the dashboard. The exit code is 1 if the review failed, and 0 with any findings.
 """
 _POLL_SECS = 0.5

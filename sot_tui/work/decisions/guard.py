@@ -52,12 +52,12 @@ def _describe_unknown(error: Exception) -> str:
 
 def _find_rejection(decisions: Collection[Decision], checkout: Checkout, target: str) -> str | None:
     if _is_rejected(recording.find_decision(decisions, checkout.git_folder), checkout):
-        return f"{checkout.branch} was rejected. To land it after all, accept it in the review or with sot-tui accept"
+        return f"{checkout.branch} was rejected. To land it after all, accept it in its changes or with sot-tui accept"
     finder = RejectedWorkFinder(checkout, decisions)
     carried = [work.branch for work, commits in finder.find_predecessors().items() if commits]
     if carried:
         names = worktrees.join_names_with_limit(carried, 3)
-        return f"{checkout.branch} builds on {names}, which you rejected. Its page in the review moves it off that work"
+        return f"{checkout.branch} builds on {names}, which you rejected. Open its changes to move it off that work"
     if target != checkout.branch and finder.is_branch_rejected(target):
         return f"{checkout.branch} would be merged into {target}, which you rejected"
     return None

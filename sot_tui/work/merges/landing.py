@@ -119,7 +119,7 @@ def _naming_opponents(plan: MergePlan, chain: list[BuiltTask]) -> Iterator[None]
         if not plan.for_request:
             raise MergeStoppedError(MergeFailureReason.CONFLICT, message, stopped.result.fix_prompt) from stopped
         # The target will not have the other task, so merging the target would resolve nothing.
-        advice = "To send both, let it go on from that work in the review"
+        advice = "To send both, open its changes and let it build on that work"
         raise MergeStoppedError(MergeFailureReason.CONFLICT, f"{message}. {advice}") from stopped
 
 

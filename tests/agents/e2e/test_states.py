@@ -103,7 +103,7 @@ def test_dialog_is_stamped_when_it_appears_and_resumed_when_it_goes_but_never_an
     row.wait_for_state("blocked", "Bash command", evidence="screen")
     until(lambda: machine.entry().get("dialog") == "Bash command")
     machine.send_mail()
-    until(lambda: "not told of its messages: dialog open" in machine.run("explain", "@Api-box"))
+    until(lambda: "not notified of its messages: dialog open" in machine.run("explain", "@Api-box"))
     do(row, r"printf '\e[2J\e[Hnothing came before'")
     until(lambda: "dialog" not in machine.entry())
     until(lambda: row.text().strip() == "nothing came before", row.text)

@@ -67,7 +67,7 @@ def test_editor_gets_the_whole_message_in_a_private_file_that_is_removed_afterwa
     terminal = open_dashboard()
     terminal.wait_for_text("1 message")
     terminal.press("Space", "m")
-    terminal.until(lambda: terminal.has_text("1 conversation"), "the mail")
+    terminal.until(lambda: terminal.has_text("1 thread"), "the mail")
     terminal.until(lambda: terminal.has_text("long long"), "the message")
     terminal.press("o")
     terminal.until(lambda: terminal.has_text("an editor is here"), "the editor")
@@ -79,7 +79,7 @@ def test_editor_gets_the_whole_message_in_a_private_file_that_is_removed_afterwa
     assert words[5:8] == ["from:  anna (r)", "to:    operator-box", f"sent:  {words[7][7:]}"]
     assert words[-2] == "long " * 30_000 + "␛]2;pwned␇ end"
     (editor / "go").touch()
-    terminal.until(lambda: terminal.has_text("1 conversation"), "the dashboard is back")
+    terminal.until(lambda: terminal.has_text("1 thread"), "the dashboard is back")
     terminal.until(lambda: not sheets(comm_home), "the file is gone")
     assert not (comm_home.parent / "pwned").exists()
     terminal.press("q")

@@ -228,11 +228,11 @@ async def test_sent_view_among_an_agents_conversations_is_that_agents(comm_home)
         (inbox_message(1, "a", "x", 1, inbox="b", read=True), "Delivered, read"),
         (
             replace(inbox_message(1, "a", "x", 1, inbox="b"), was_woken=YesNoUnknown.YES),
-            "Delivered, agent told, not read yet",
+            "Delivered, agent notified, not read yet",
         ),
         (
             replace(inbox_message(1, "a", "x", 1, inbox="b"), was_woken=YesNoUnknown.NO),
-            "Delivered, agent not told yet, not read yet",
+            "Delivered, agent not notified yet, not read yet",
         ),
         (inbox_message(1, "", "x", 1, inbox="b", kind=MessageKind.UNPARSED), "In the inbox"),
     ],

@@ -199,7 +199,7 @@ async def test_declining_closes_an_undeliverable_question_only_once_its_asker_is
         put_entries(comm_home, anna=None)
         await opened.until(lambda: "0 closes it" in body(opened))
         await opened.pilot.press("0")
-        await opened.until(lambda: "was not told" in opened.widget_text("#message"))
+        await opened.until(lambda: "was not notified" in opened.widget_text("#message"))
         await opened.until(lambda: not opened.fleet.get_mail(ME).questions)
 
 

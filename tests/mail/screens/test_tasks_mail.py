@@ -164,7 +164,7 @@ async def test_search_sent_mail_and_all_conversations_each_lead_back(comm_home, 
         await opened.pilot.press(*"from:bob")
         await opened.until(lambda: listed_names(opened) == ["○ bob → anna"])
         await go("escape", "back", everything)
-        await go("m", "agent's inbox", ["○ anna, bob"])
+        await go("m", "agent's threads", ["○ anna, bob"])
         assert not list((comm_home / "read").iterdir())
 
 

@@ -50,7 +50,7 @@ async def test_setup_is_offered_once_and_moves_nothing(who, piece):
         desk = opened.app.machine_state
         was = opened.nav.query_one("#cockpit").region
         await set_up.offer_missing_setup(desk, get_current_comm_home())
-        await opened.until(lambda: "Press H for other terminals, P for phone alerts" in opened.widget_text(piece))
+        await opened.until(lambda: "Press H to set up agents that run outside sot-tui, P" in opened.widget_text(piece))
         assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.dashboard.setup_hints = {}
         await set_up.offer_missing_setup(desk, get_current_comm_home())

@@ -163,7 +163,7 @@ def test_secrets_given_only_by_value_are_reported_with_a_fix() -> None:
     assert services.describe_omitted_secrets(
         services.find_omitted_secrets({**url, "STEWARD_NTFY_TOKEN_FILE": "/k"})
     ) == (
-        "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the daemon sends no notifications: "
+        "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the background service sends no notifications: "
         "put it in a private file (0600), set STEWARD_NTFY_URL_FILE to the path"
     )
     both = services.describe_omitted_secrets(services.find_omitted_secrets({**url, **token}))
@@ -172,7 +172,7 @@ def test_secrets_given_only_by_value_are_reported_with_a_fix() -> None:
         "put each in a private file (0600), set STEWARD_NTFY_URL_FILE and STEWARD_NTFY_TOKEN_FILE to the path"
     )
     only = services.describe_omitted_secrets(services.find_omitted_secrets({**token, "STEWARD_NTFY_URL_FILE": "/t"}))
-    assert "and the daemon sends without it: put it in " in only
+    assert "and the background service sends without it: put it in " in only
 
 
 def test_service_refuses_a_value_that_cannot_be_written_to_its_file() -> None:

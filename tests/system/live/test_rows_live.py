@@ -54,7 +54,7 @@ def test_trust_question_at_the_start_needs_the_user_gets_no_wake_and_is_answered
     assert f"[blocked] {words}" in machine.run("list")
     machine.send_mail()
     why = "dialog open" if agent == "claude" else "codex: never typed into"
-    until(lambda: f"not told of its messages: {why}" in machine.run("explain", "@Api-box"))
+    until(lambda: f"not notified of its messages: {why}" in machine.run("explain", "@Api-box"))
     assert not api.requests
     row.answer(key)
     until(lambda: row.line()["state"] in {"idle", "done", "working"}, row.text)
@@ -211,7 +211,7 @@ def test_mail_during_a_turn_is_announced_in_a_tool_result_without_typing_or_an_e
     row.submit_prompt("please wait for go")
     row.wait_for_state("working", "Running the test suite")
     machine.send_mail()
-    until(lambda: "not told of its messages" in machine.run("explain", "@Api-box"))
+    until(lambda: "not notified of its messages" in machine.run("explain", "@Api-box"))
     assert WAKE_LINE not in row.text()
     (machine.project / "go").touch()
     until(lambda: row.api.count_in_last_turn(NOTICE), row.text)

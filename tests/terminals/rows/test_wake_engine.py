@@ -86,7 +86,7 @@ async def test_mail_sent_to_a_row_wakes_it_and_the_message_shows_that(
             return capfd.readouterr().out
 
         # In a thread, because the command asks the engine on this loop.
-        await asyncio.to_thread(until, lambda: "not told of its messages: draft in its input box" in explained())
+        await asyncio.to_thread(until, lambda: "not notified of its messages: draft in its input box" in explained())
         monkeypatch.setattr(waking, "SPANS_KEPT", 1)
         assert not await lane.send_keys([KeyPress("u", ctrl=True)])
         await eventually(lambda: _submitted(row) == [WAKE_LINE] * 2)

@@ -121,7 +121,7 @@ def test_line_of_the_operator_shows_you_and_the_mail() -> None:
     fleet = fleet_of({"me": entry(at=None)}, {"me": 2})
     shown = build_display_status(fleet, get_roster(fleet).find("me"), NOW)
     assert (shown.state, shown.summary, shown.since) == (State.YOU, "2 messages for you", NOW - 60)
-    for mail, summary in (({}, "no new mail"), ({"me": 1}, "1 message for you")):
+    for mail, summary in (({}, "no new messages"), ({"me": 1}, "1 message for you")):
         fleet = fleet_of({"me": entry()}, mail)
         assert build_display_status(fleet, get_roster(fleet).find("me"), NOW).summary == summary
 
@@ -434,7 +434,7 @@ def test_explanation_says_why_and_since_when_an_agent_was_not_woken_and_gives_it
     fleet = fleet_of({"a": IDLE | {"root": "/src/a"}, "b": IDLE})
     fleet = fleet._replace(mail_notice_failures=MappingProxyType({"a": MailNoticeFailure("it types", NOW - 120)}))
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("a"), NOW)}
-    assert (told["wake"], told["root"]) == ("not told of its messages: it types, for 2m", "/src/a")
+    assert (told["wake"], told["root"]) == ("not notified of its messages: it types, for 2m", "/src/a")
     told = {reason.label: reason.text for reason in explain_agent_state(fleet, get_roster(fleet).find("b"), NOW)}
     assert ("wake" in told, told["root"]) == (False, "unknown")
 

@@ -216,7 +216,7 @@ async def test_heading_claims_no_need_while_the_pointer_holds_a_settled_line_in_
         await opened.pilot.hover("#fleet", offset=(5, 1))
         opened.engine.put("web", "o")
         await opened.until(lambda: "Nobody needs you" in opened.widget_text("#top"))
-        assert headings_of(rows_of(opened)) == ["Dealt with", "Working"]
+        assert headings_of(rows_of(opened)) == ["No longer needs you", "Working"]
         assert "web" in rows_of(opened)[1]
         opened.engine.put("web", "? make")
         await opened.until(lambda: headings_of(rows_of(opened))[0] == "Needs you")

@@ -80,7 +80,7 @@ def test_fix_is_merged_after_the_work_is_reviewed_pruned_and_fixed(machine, star
     answer_with(apis[OTHER[kind]], OTHER[kind], {"summary": "One bug", "findings": findings})
     apis[kind].calls["Digits are swapped"] = shell(kind, "echo 'rate = 19' > tax.py")
     terminal = open_dashboard(120, 40)
-    walk(terminal, ("f review", "*"), ("Who should review", "Right", "Enter"), ("2 findings", "f"))
+    walk(terminal, ("f changes", "*"), ("Who should review", "Right", "Enter"), ("2 findings", "f"))
     assert all(apis[OTHER[kind]].count_in_last_turn(text) for text in ("add the tax", "+rate = 91"))
     walk(terminal, ("enter keep", "g", "]", "Enter"), ("1 finding:", "D"))
     terminal.wait_for_text_gone("Rename it")
