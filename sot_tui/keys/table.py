@@ -248,7 +248,7 @@ _ACTIONS = (
         "set_up_terminals",
         ("H",),
         "",
-        "Set up the agents that run outside sot-tui. Asks first.",
+        "Set up agents in your other terminals. Asks first.",
         writes=True,
     ),
     UserAction(KeyContext.AGENTS, "set_up_project", ("equals_sign",), "", _PROJECT, writes=True, gives_way=True),

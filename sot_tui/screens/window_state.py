@@ -102,8 +102,8 @@ class DashboardState:
     """The machine that `--on` names. Then no other machine's agents are listed, not even this one's."""
     viewer: str = ""
     """The command that shows changes, if it is not the editor."""
-    setup_hints: dict[str, tuple[str, str]] = field(default_factory=dict)
-    """The setup steps offered on first start, each with its action and the words after its key."""
+    setup_hints: dict[str, tuple[str, str, str]] = field(default_factory=dict)
+    """The setup steps offered on first start, each with its action, and the verb and object after its key."""
     marked: set[str] = field(default_factory=set)
     """Identities of the agents that the user has marked for the wall or for a message."""
     marked_versions: dict[str, str] = field(default_factory=dict)
@@ -200,8 +200,13 @@ class DashboardState:
     @property
     def setup_hint_text(self) -> str:
         """The first-start setup hints, joined into one line."""
-        hints = ", ".join(f"{key_label_for(action)} {purpose}" for action, purpose in self.setup_hints.values())
-        return f"Press {hints}" if hints else ""
+        hints = []
+        last_verb = ""
+        for action, verb, subject in self.setup_hints.values():
+            key = key_label_for(action)
+            hints.append(f"{key} {subject}" if verb == last_verb else f"{key} {verb} {subject}")
+            last_verb = verb
+        return ", ".join(hints)
 
     def refresh_status_lines(self) -> None:
         if self.on_outcome is not None:

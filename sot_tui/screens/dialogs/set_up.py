@@ -31,11 +31,11 @@ if TYPE_CHECKING:
 
 SERVER = "https://ntfy.sh"
 _OFFERS = {
-    "hooks": ("set_up_terminals", "to set up agents that run outside sot-tui"),
-    "pushes": ("set_up_phone", "for phone notifications"),
+    "hooks": ("set_up_terminals", "sets up", "agents outside sot-tui"),
+    "pushes": ("set_up_phone", "sets up", "your phone"),
 }
-"""Keep these short: together they must fit on one 80-column line."""
-_UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
+"""Keep these short: together they must fit on one 50-column line."""
+_UPDATE_OFFER = ("set_up_terminals", "updates", "the Claude Code plugin")
 
 
 async def offer_missing_setup(machine_state: MachineState, home: CommHome) -> None:

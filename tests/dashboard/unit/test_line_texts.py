@@ -5,7 +5,10 @@ import pytest
 from sot_tui.agents.report import StatusReport
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.status import GitStatus
+from sot_tui.fleet.overview import quote_title
+from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.status.attention import AttentionReason
+from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
@@ -13,6 +16,7 @@ from sot_tui.screens.list import arranging, entry_rows, entry_text, titles, word
 from sot_tui.screens.list.empty_list import format_empty_list_text
 from sot_tui.screens.list.rows import parts
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data, format_no_waiting_agents_text
+from sot_tui.screens.prompts.bar import format_queued_prompt_count
 from sot_tui.screens.terminals import heading, wall
 from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.widgets.lines import fit_span
@@ -247,3 +251,51 @@ async def test_summary_is_not_cut_beside_a_wide_gap():
     columns = parts.Columns(title=40, word=9)
     shown = parts.EntryAppearance(Window({"api": "o"}).entry("api"), text, titles.LineTitle(("api",)), columns)
     assert text.summary in "".join(span.text for span in entry_rows.render_entry_row(shown, arranging.EMPTY))
+
+
+@pytest.mark.parametrize(
+    ("title", "quoted"),
+    [
+        ("Let coupons expire after 30 days", "“Let coupons expire after 30 days”"),
+        ("Write down where the signer drops the salt", "“Write down where the…drops the salt”"),
+        ("x" * 200, f"“{'x' * 21}…{'x' * 15}”"),
+    ],
+)
+def test_sentence_quotes_a_short_title_but_not_a_whole_task(title, quoted):
+    assert quote_title(title) == quoted
+
+
+async def test_second_agent_in_a_folder_is_named_without_the_tilde():
+    window = Window({"api": "o"})
+    change_row(window.scene, "api", label="api~3", handle="", title="", task_first_line="")
+    assert window.entry("api").caption == "Claude Code (3) in api"
+
+
+async def test_first_task_is_not_counted_as_a_queued_prompt():
+    task = StoredPrompt("1", "Add VAT", first_task=True)
+    queues = (StoredPromptQueue((task,)), StoredPromptQueue((task, StoredPrompt("2", "Test it"))))
+    counts = [format_queued_prompt_count(queue.to_prompt_queue("", "api"), narrow=False) for queue in queues]
+    assert counts == ["task not sent yet", "2 queued"]
+
+
+async def test_agent_that_the_user_ended_is_not_said_to_have_got_a_signal():
+    window = Window({"api": "o"})
+    change_row(window.scene, "api", phase="ended_no_respawn", end_reason=f"it was ended by signal 1 ({ENDED_BY_USER})")
+    assert window.entry("api").agent.end_reason == "it was ended at the dashboard"
+
+
+async def test_read_only_dashboard_names_no_key_below_an_ended_terminal():
+    def read_note():
+        return wording.format_note_below_terminal(window.scene.fleet, window.entry("api"), NOW).plain
+
+    window = Window({"api": "o"})
+    change_row(window.scene, "api", phase="ended_no_respawn", end_reason="it exited with 0")
+    assert "a runs it again" in read_note()
+    make_read_only(window.scene)
+    assert "runs it again" not in read_note()
+
+
+async def test_explanation_of_marks_leaves_out_the_keys_that_would_be_refused():
+    window = Window({"api": "o"}, "api")
+    window.selection.toggle_mark(lambda name: name not in {"reply", "merge"})
+    assert window.state.dashboard.last_outcome.message == "1 marked: w shows them, x ends them, esc unmarks"

@@ -273,3 +273,25 @@ async def test_commit_dialog_says_who_edited_a_file_if_that_is_known():
         await one.until(lambda: "mine.py" in one.screen_text())
         (line,) = (line for line in one.screen_text().splitlines() if "edited by" in line)
         assert all(word in line for word in ("both.py", "coupons", "tax"))
+
+
+async def test_queue_offers_undo_only_for_the_last_landing_and_never_for_a_commit():
+    def landed(name, at, commit, branch=""):
+        facts = {"repository": "/src/shop", "state": MergeState.MERGED, "since": NOW - 60 + at, "commit": commit}
+        return MergeQueueEntry(name, name, name, branch or f"wt/{name}", "main", **facts)
+
+    def offers_undo(name):
+        dialog._list.select_key(f" {name}")
+        return dialog.should_show_key_hint("undo")
+
+    merges = (landed("files", 0, "a", "main"), landed("old", 1, "b"), landed("tax", 2, "c"), landed("vat", 3, "c"))
+    scene = MergeScene()
+    scene.viewers.clear()
+    scene.show(scene.fleet._replace(merges={merge.id: merge for merge in merges}))
+    async with open_scene(scene, (80, 24)) as one:
+        await one.app.push_screen(dialog := MergeQueueDialog(one.app.machine_state))
+        assert [merge.id for merge in merges if offers_undo(merge.id)] == ["tax", "vat"]
+        scene.show(scene.fleet._replace(merges={"files": merges[0]}))
+        dialog.refresh_from_agent_snapshot()
+        assert not offers_undo("files")
+        assert "git revert" in dialog.explain_why_action_unavailable("undo")

@@ -50,8 +50,8 @@ async def test_setup_is_offered_once_and_moves_nothing(who, piece):
         desk = opened.app.machine_state
         was = opened.nav.query_one("#cockpit").region
         await set_up.offer_missing_setup(desk, get_current_comm_home())
-        await opened.until(lambda: "Press H to set up agents that run outside sot-tui, P" in opened.widget_text(piece))
-        assert (opened.screen_text().count("Press H"), opened.nav.query_one("#cockpit").region) == (1, was)
+        await opened.until(lambda: "H sets up agents outside sot-tui, P your phone" in opened.widget_text(piece))
+        assert (opened.screen_text().count("H sets up"), opened.nav.query_one("#cockpit").region) == (1, was)
         desk.dashboard.setup_hints = {}
         await set_up.offer_missing_setup(desk, get_current_comm_home())
         assert not desk.dashboard.setup_hints
@@ -97,7 +97,7 @@ async def test_offer_comes_at_every_start_while_the_plugin_has_another_version(c
         for _ in range(2):
             desk.dashboard.setup_hints = {}
             await set_up.offer_missing_setup(desk, get_current_comm_home())
-            assert desk.dashboard.setup_hint_text == "Press H to update the Claude Code plugin"
+            assert desk.dashboard.setup_hint_text == "H updates the Claude Code plugin"
         await answer(opened, "H", "right", "enter")
         assert not desk.dashboard.setup_hints
     assert str(link) not in (claude / "skills/sot-tui/hooks/bridge.ts").read_text()

@@ -163,8 +163,8 @@ def test_secrets_given_only_by_value_are_reported_with_a_fix() -> None:
     assert services.describe_omitted_secrets(
         services.find_omitted_secrets({**url, "STEWARD_NTFY_TOKEN_FILE": "/k"})
     ) == (
-        "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the background service sends no notifications: "
-        "put it in a private file (0600), set STEWARD_NTFY_URL_FILE to the path"
+        "$STEWARD_NTFY_URL is secret, so the service file leaves it out and the background service sends no "
+        "notifications: put it in a private file (0600), set STEWARD_NTFY_URL_FILE to the path"
     )
     both = services.describe_omitted_secrets(services.find_omitted_secrets({**url, **token}))
     assert both.startswith("$STEWARD_NTFY_URL and $STEWARD_NTFY_TOKEN are secret, ")
