@@ -331,7 +331,7 @@ def _build_mail_push(handle: str, line: ScannedInboxLine, sender: str, host: str
     return QueuedPush(
         f"{MAIL}:{handle}:{line.at.line}:{line.at.mark}",
         MAIL,
-        f"mail from {sender} · {host}",
+        f"message from {sender} · {host}",
         body,
         now,
     )

@@ -165,6 +165,13 @@ def test_merging_passed_work_says_that_a_task_with_an_unfinished_check_is_left_o
     assert (command.run("--passed"), "left out 1 task whose" in command.text) == ((1,), True)
 
 
+def test_merging_passed_work_gives_no_other_advice_if_the_tasks_are_on_a_server(command, monkeypatch):
+    monkeypatch.setattr(merge_selection, "list_servers_with_open_tasks", lambda _: ["atlas"])
+    assert command.run("--passed") == (1,)
+    assert "sot-tui --on atlas merge --passed" in command.text
+    assert "sotd run" not in command.text
+
+
 def test_plan_and_result_call_a_task_by_its_title_and_its_branch(repo, command, monkeypatch):
     monkeypatch.setattr(merge.labels, "_find_title", lambda agent: "Round tax" if agent.address == "a" else "")
     command.result = MergeResult(ok=True, message="Merged wt/a into main")

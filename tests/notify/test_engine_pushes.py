@@ -291,7 +291,7 @@ async def test_new_mail_is_pushed_once_and_existing_mail_is_not_even_after_a_res
         await eventually(lambda: topic.requests, "the push")
         await eventually(lambda: book(home)["waiting"] == [], "it is settled")
     assert topic.bodies == ["please look"]
-    assert topic.requests[0].headers["title"].startswith("mail from @anna · ")
+    assert topic.requests[0].headers["title"].startswith("message from @anna · ")
     assert topic.requests[0].headers["priority"] == "3"
     mail(home, "while nobody was there")
     mail(home, "to all", to="")

@@ -49,8 +49,8 @@ def test_mail_that_exists_at_the_first_check_is_not_pushed() -> None:
 def test_each_new_message_is_pushed_once_and_not_at_the_next_check() -> None:
     book = after(after(PushQueueState()), found(1), found(2, "ask\n# you"))
     assert [(push.title, push.body) for push in book.waiting] == [
-        ("mail from @anna · box", "hello 1"),
-        ("mail from @anna · box", "ask you 2"),
+        ("message from @anna · box", "hello 1"),
+        ("message from @anna · box", "ask you 2"),
     ]
     assert {push.as_push_notification.urgency for push in book.waiting} == {INFO}
     assert after(book, found(1), found(2, "ask\n# you")) == book

@@ -55,7 +55,7 @@ def test_mail_queued_twice_is_pushed_once_with_a_plain_title():
     state = EMPTY._replace(mail={"me": ()})
     for _ in range(2):
         state = engine_pushes.queue_mail_pushes(state, "me", [line], [], "box", NOW)
-    assert [push.title for push in state.waiting] == ["mail from @a b · box"]
+    assert [push.title for push in state.waiting] == ["message from @a b · box"]
 
 
 @pytest.mark.parametrize("count", [1, engine_pushes.MAX_SEPARATE_PUSHES + 1])

@@ -52,6 +52,7 @@ def draw_result(state, line, read=(None, ())):
     [
         ("+ Done", {}, "done", ""),
         ("! Done", {}, "warn", FAILURE),
+        ("! Done", {"changed_tests": ("test_tax.py",)}, "warn", f"{FAILURE} · Changed test_tax.py"),
         ("+ Done", {"turn_end": TurnEnd(0, "Which?", True)}, "blocked", "Which?"),
     ],
 )

@@ -96,7 +96,9 @@ class TaskMailService:
                 places.expect_turn(agent.id)
                 outcome = await CommandContext(core).run_command(ResumeRow(agent.workspace_id))
                 result = (
-                    "resumed to read its mail" if outcome.succeeded else f"not resumed for its mail: {outcome.message}"
+                    "resumed to read its messages"
+                    if outcome.succeeded
+                    else f"not resumed for its messages: {outcome.message}"
                 )
                 core.log_event(
                     EventTopic.WAKE, f"{labels.display_name(core.fleet, agent)}: {result}", outcome.succeeded

@@ -51,7 +51,7 @@ class RemoteScreenClient:
         """
         agent = fleet.registry_entries.get(handle)
         if agent is None:
-            return RemoteAgentScreen(error=f"@{handle} is not in the registry any more")
+            return RemoteAgentScreen(error=f"@{handle} is not in the address book any more")
         answer = await self._request_in_thread(fleet, agent, "pty.screen", {})
         if isinstance(answer, str):
             return RemoteAgentScreen(error=answer)

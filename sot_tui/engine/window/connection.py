@@ -37,7 +37,7 @@ _JOIN_SECS = 5.0
 REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
 
-_NO_ENGINE = "there is no engine"
+_NO_ENGINE = "no background service runs"
 
 
 class EngineConnection:

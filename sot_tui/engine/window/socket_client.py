@@ -45,7 +45,7 @@ FETCH_PAUSE_SECS = 0.05
 """Minimum pause between two fetches of the fleet, from a daemon that cannot push it."""
 LATE_SECS = 2.0
 """When an answer or a fleet is this long overdue, the window says that it waits."""
-_GONE = "the engine is gone"
+_GONE = "the background service is gone"
 _GIVEN_UP = "you stopped waiting, but the request was already sent and may still take effect"
 
 

@@ -106,6 +106,12 @@ def _describe_harmless_changes(check: WorkCheck) -> str:
 
 def explain_check(check: WorkCheck, task: TaskStatus | None = None) -> str:
     """Return what the user should look at: the failure, or what a pass does not cover."""
+    *earlier, last = list_check_findings(check, task) or [""]
+    return "".join(f"{part} " if part.endswith(_SENTENCE_ENDS) else f"{part}. " for part in earlier) + last
+
+
+def list_check_findings(check: WorkCheck, task: TaskStatus | None) -> list[str]:
+    """Return the parts of `explain_check`. After a failure, the first is a line of the check's own output."""
     skipped = describe_skipped_tests(check.evidence.skipped)
     parts = (
         _explain_hold(check, task) or check.summary_with_senders,
@@ -115,8 +121,7 @@ def explain_check(check: WorkCheck, task: TaskStatus | None = None) -> str:
         skipped,
         check.evidence.warning,
     )
-    *earlier, last = [part for part in parts if part] or [""]
-    return "".join(f"{part} " if part.endswith(_SENTENCE_ENDS) else f"{part}. " for part in earlier) + last
+    return [part for part in parts if part]
 
 
 def needs_a_look(check: WorkCheck, task: TaskStatus | None = None) -> bool:

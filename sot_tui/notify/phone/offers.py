@@ -27,7 +27,7 @@ USED = "Too late: a button for this was already used."
 GONE = "Too late: this was answered elsewhere, has changed, or is gone."
 EXPIRED = f"Too late: buttons work for {BUTTON_TTL_SECS // 60} minutes. A new push follows if the agent is online."
 CHANGED = "Not allowed: its files or your list have changed since the push. A new push follows."
-INTERRUPTED = "The daemon stopped while it passed on your answer. If the agent still waits, a new push follows."
+INTERRUPTED = "sot-tui stopped while it passed on your answer. If the agent still waits, a new push follows."
 
 
 @dataclass(slots=True)

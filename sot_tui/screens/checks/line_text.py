@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.git.check import CheckState, CheckStep
 from sot_tui.fleet.checks.current import get_check_to_show, get_current_check
 from sot_tui.fleet.checks.turn_end import get_headline
-from sot_tui.fleet.checks.wording import describe_check, explain_check, needs_a_look
+from sot_tui.fleet.checks.wording import describe_check, explain_check, list_check_findings, needs_a_look
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import RESULT_PROBLEMS, Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
@@ -59,6 +59,8 @@ def format_check_summary(line: AgentListEntry, now: float) -> str:
     check = get_current_check(line.agent, now)
     if not check or not needs_a_look(check, line.task_status) or line.why not in {None, AttentionReason.DONE}:
         return ""
+    if check.state is CheckState.FAILED:  # a full stop would not show where the check's output ends
+        return " · ".join(list_check_findings(check, line.task_status))
     has_problem = line.task_status is not None and line.task_status.cause in RESULT_PROBLEMS
     return explain_check(check, line.task_status) if has_problem or check.state is not CheckState.NOT_RUN else ""
 

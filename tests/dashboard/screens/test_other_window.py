@@ -78,7 +78,7 @@ async def test_window_reports_that_its_engine_ended_and_takes_over_as_host(comm_
                     lambda: banners.append(wording.format_read_only_or_away_banner(second.fleet).plain)
                 )
                 await first.close()
-                await opened.until(lambda: any("the engine is gone" in words for words in banners), "it says so")
+                await opened.until(lambda: any("service is gone" in words for words in banners), "it says so")
                 await opened.until(lambda: not banners[-1] and not opened.widget_text("#role-banner"), "it hosts")
                 assert second.fleet.role is EngineRole.HOST
                 await opened.click_line("ready")

@@ -222,6 +222,7 @@ def test_key_means_the_same_on_every_screen() -> None:
             KeyContext.PROMPT,
             KeyContext.EDIT_PROMPT,
         }
+        keys -= {"ctrl+s"} if action.name in {"accept", "submit"} else set()  # it sends, as in every text box
         goes_in = {(KeyContext.LOCKS, "clear_lock"), (KeyContext.MACHINES, "new_agent")}
         if sends or (action.where, action.name) in goes_in:
             keys.discard("enter")

@@ -276,10 +276,11 @@ async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
         assert client.fleet.role is EngineRole.HOST
     await eventually(client.lost.is_set, "it is told")
     assert (client.fleet.role, "anna" in client.fleet.registry_entries) == (EngineRole.VIEWER, True)
-    assert client.fleet.read_only_reason == "the engine is gone; this dashboard takes over, or joins the one that does"
+    gone = "the background service is gone"
+    assert client.fleet.read_only_reason == f"{gone}; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
-    assert refused == CommandOutcome(succeeded=False, message="FAILED -> @anna: the engine is gone; nothing was sent")
-    assert (await client.run_command(ReadInbox("anna"))).error == "the engine is gone"
+    assert refused == CommandOutcome(succeeded=False, message=f"FAILED -> @anna: {gone}; nothing was sent")
+    assert (await client.run_command(ReadInbox("anna"))).error == gone
     await client.close()
     pool.close()
 

@@ -100,7 +100,7 @@ async def test_commands_fail_and_close_raises_the_cause_if_the_engine_cannot_sta
     with pytest.raises(LookupError, match="nobody expects this of "):
         async with connection:
             assert await connection.run_command(MarkTurnSeen("anna")) == MarkTurnSeen("anna").build_refusal(
-                "there is no engine"
+                "no background service runs"
             )
     assert not connection._thread.is_alive()
 
