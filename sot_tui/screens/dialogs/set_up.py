@@ -30,9 +30,12 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 SERVER = "https://ntfy.sh"
-_OFFERS = {"hooks": ("set_up_terminals", "for other terminals"), "pushes": ("set_up_phone", "for phone alerts")}
+_OFFERS = {
+    "hooks": ("set_up_terminals", "sets up", "agents outside sot-tui"),
+    "pushes": ("set_up_phone", "sets up", "your phone"),
+}
 """Keep these short: together they must fit on one 50-column line."""
-_UPDATE_OFFER = ("set_up_terminals", "to update the Claude Code plugin")
+_UPDATE_OFFER = ("set_up_terminals", "updates", "the Claude Code plugin")
 
 
 async def offer_missing_setup(machine_state: MachineState, home: CommHome) -> None:
