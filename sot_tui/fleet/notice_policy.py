@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 FALLBACK_AFTER_SECS = 60.0
 
 _CHANNEL_LABELS = {BY_SIGNAL_FILE: "a hook", BY_SERVER: "its server", BY_QUEUE: "codex queue"}
+_AFTER_STOP = "If you stop a turn, it is not notified until your next prompt"
 
 
 def is_notified_by_typed_prompt(agent: AgentView) -> bool:
@@ -85,14 +86,14 @@ def describe_notification_method(agent: AgentView) -> str:
     channel = _CHANNEL_LABELS.get(session.channel, "") if session else ""
     if is_notified_by_typed_prompt(agent):
         return (
-            "a line typed into its terminal; directly if your draft is in the way (after a minute if you are there)"
+            f"a line typed into its terminal; {channel} is used if your draft is in the way"
             if channel
             else "a line typed into its terminal"
         )
     if session and session.channel == BY_SERVER:
-        return f"{channel}, also during a turn; after an Esc, not before your next prompt"
+        return f"{channel}, also during a turn. {_AFTER_STOP}"
     if channel:
-        return f"{channel}, once its turn is over; after an Esc, not before your next prompt"
+        return f"{channel}, once its turn is over. {_AFTER_STOP}"
     started_as = row.agent if row else ""
     agent_key = session.agent if session else started_as
     return (

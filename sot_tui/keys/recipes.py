@@ -58,6 +58,18 @@ RECIPES = (
         "undo turn, undo changes, rewind, checkpoint, roll back, rollback, revert, undo, reset",
     ),
     Recipe(
+        "use git by hand",
+        "shell",
+        "Open a shell in its folder, for instance to restore a file, or to commit in a worktree without merging.",
+        "git, lazygit, discard file, revert file, restore file, stash, amend, cherry pick, commit only, git log",
+    ),
+    Recipe(
+        "run a dev server",
+        "shell",
+        "Start it in a shell. In a worktree, $SOT_PORT is a port of its own.",
+        "dev server, port, npm run dev, preview",
+    ),
+    Recipe(
         "see usage and limits",
         "details",
         "Show its model, its context and how much of your plan is used.",

@@ -62,7 +62,7 @@ _IN_THE_LIST = {
     "zoom": "zoom, fullscreen, maximize, maximise, enlarge, zoom pane, hide list",
     "divider_left": "resize, resize pane, wider terminal, narrower list, shrink sidebar, width",
     "divider_right": "resize, resize pane, wider list, narrower terminal, grow sidebar, width",
-    "shell": "terminal, new terminal, bash, zsh, console, command line, run command, exec, cd, dev server, lazygit",
+    "shell": "terminal, new terminal, bash, zsh, console, command line, run command, exec, cd",
     "details": "info, describe, inspect, explain, status, why, path, folder, directory, branch",
     "history": "past sessions, old sessions, resume, search transcripts, search all, grep, archive",
     "review": "second opinion, reviewer, peer review, cross review, ask for a review, critique, audit",

@@ -453,6 +453,13 @@ class MachineState:
             outcome = CommandOutcome(succeeded=True, message=success_text)
         self.show_command_result(outcome)
 
+    async def run_and_report_about(self, entry: AgentListEntry, command: Command[CommandOutcome]) -> None:
+        """Run a command for one agent, and show its result with the name that the list has for that agent."""
+        outcome = await self.client.run_command(command)
+        if outcome.around_name:
+            outcome = CommandOutcome(outcome.succeeded, entry.caption.join(outcome.around_name))
+        self.show_command_result(outcome)
+
     def show_error(self, reason: str) -> None:
         """Show on the message line why an action did nothing."""
         self.show_command_result(CommandOutcome(succeeded=False, message=reason))

@@ -110,7 +110,7 @@ def test_list_shows_which_check_is_setting_up_and_which_waits(shop, open_dashboa
         shop.add(name, {name: "x\n"})
         shop.report(name)
     window = open_dashboard(80, 24)
-    window.wait_for_text("check set-up")
+    window.wait_for_text("setting up")
     window.wait_for_text("check waits")
     shop.gate.unlink()
     window.wait_for_text("2 to review")

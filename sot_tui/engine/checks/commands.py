@@ -53,9 +53,8 @@ async def _run_check(context: CommandContext, command: RunCheck) -> CommandOutco
     agent = _find_agent(context, command.agent)
     await refuse_if_folder_is_lost(context.core, agent.work_folder)
     await context.get(CheckService).check_now(agent, find_untested=command.find_untested)
-    return CommandOutcome(
-        succeeded=True, message=f"{labels.display_name(context.core.fleet, agent)} is checked from now on"
-    )
+    name = labels.display_name(context.core.fleet, agent)
+    return CommandOutcome.about_agent("", name, " is checked from now on", succeeded=True)
 
 
 @command_handler(StopTries, log=EventTopic.MERGE, rescan=False)
@@ -64,4 +63,5 @@ async def _stop_tries(context: CommandContext, command: StopTries) -> CommandOut
     prompt_id = await context.get(CheckService).stop_tries(agent)
     if any(prompt.id == prompt_id for prompt in get_roster(context.core.fleet).refresh(agent).queue.prompts):
         await context.run_command(RemovePrompt(prompt_id))
-    return CommandOutcome(succeeded=True, message=f"No more tries for {labels.display_name(context.core.fleet, agent)}")
+    name = labels.display_name(context.core.fleet, agent)
+    return CommandOutcome.about_agent("No more tries for ", name, "", succeeded=True)

@@ -49,4 +49,4 @@ async def _pause_queue(context: CommandContext, command: SetPromptQueuePaused) -
 
 @command_handler(InterruptTurn, log=EventTopic.ROW)
 async def _interrupt_turn(context: CommandContext, command: InterruptTurn) -> CommandOutcome:
-    return CommandOutcome(succeeded=True, message=await context.get(TurnInterrupter).interrupt(command.to))
+    return await context.get(TurnInterrupter).interrupt(command.to)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.command_types.command import CommandOutcome
 from sot_tui.engine.prompts import escape_key
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.prompts.plugin_route import PluginRoute
@@ -40,7 +41,7 @@ class TurnInterrupter:
         self._prompts = core.get(PromptDispatcher)
         self._stopping: set[str] = set()
 
-    async def interrupt(self, to: str) -> str:
+    async def interrupt(self, to: str) -> CommandOutcome:
         """Stop an agent's turn, hold its queue, and return what happened. Raises RefusedError.
 
         It returns only when the turn is over, so that a correction is not held with the older prompts.
@@ -57,11 +58,13 @@ class TurnInterrupter:
             raise RefusedError(f"{name} was not stopped: {refused.message}") from refused
         finally:
             self._stopping.discard(agent.id)
-        message = f"Stopped {name}" if stopped else f"{name} has no turn to stop"
+        before, after = ("Stopped ", "") if stopped else ("", " has no turn to stop")
         if going_on := self._describe_background_work(agent):
-            message += f". Still running in the background: {going_on}"
+            after += f". Still running in the background: {going_on}"
         queue = queues.queues.get(agent.queue_key)
-        return message + (". Its queue is paused" if queue and queue.pause_reason else "")
+        if queue and queue.pause_reason:
+            after += ". Its queue is paused"
+        return CommandOutcome.about_agent(before, name, after, succeeded=True)
 
     async def stop_background_work(self, agent: AgentView) -> None:
         """End the sub-agents and background commands that outlive a stopped turn. Raises RefusedError."""

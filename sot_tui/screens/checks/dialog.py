@@ -156,7 +156,7 @@ class CheckDialog(Dialog[bool]):
     async def _send(self, command: Callable[[str], RunCheck | StopTries]) -> None:
         line = self.machine_state.find_agent_list_entry(self._key)
         if line:
-            self.machine_state.show_command_result(await self.machine_state.client.run_command(command(line.agent.id)))
+            await self.machine_state.run_and_report_about(line, command(line.agent.id))
 
     @work(group=OPENING, exit_on_error=False)
     async def action_set_up_project(self) -> None:

@@ -25,7 +25,7 @@ _SHORT = {
 }
 _STEP_WORDS = {
     CheckStep.WAITING: "check waits",
-    CheckStep.SETUP: "check set-up",
+    CheckStep.SETUP: "setting up",
     CheckStep.BASE: "trying base",
     CheckStep.BASE_TESTS: "base's tests",
 }

@@ -176,7 +176,8 @@ def format_notes(fleet: Fleet, line: AgentListEntry, now: float, *, narrow: bool
     is_explained = line.is_blocked or (
         line.task_status is not None and line.task_status.cause in _WITHOUT_CONFLICT_NOTE
     )
-    if not (merge or is_explained):
+    # A shell beside an agent shares its folder, and the agent's line warns already.
+    if not (merge or is_explained or line.is_side_shell):
         tail += status_text.format_conflict_warning(fleet, line)
     if not _has_word(line):
         badge = StyledTextSpan(*merge) if merge else format_check_badge(line, now)

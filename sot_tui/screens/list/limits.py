@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 async def interrupt_agent(screen: BaseScreen[None], line: AgentListEntry) -> None:
     machine_state = screen.machine_state.dashboard.get_machine(line)
-    await machine_state.run_and_report(InterruptTurn(line.agent.id))
+    await machine_state.run_and_report_about(line, InterruptTurn(line.agent.id))
 
 
 async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry | None, identity: str) -> None:

@@ -396,6 +396,8 @@ class ComposeScreen(Dialog[None]):
         lines = [("Online", f"{len(recipients) - len(offline)} will get it")]
         if offline:
             lines.append(("Offline", f"{len(offline)} will not ({', '.join(offline)})"))
+        keys = f"{key_label_for('mark')} and press {key_label_for('reply')}"
+        lines.append(("Note", f"This wakes nobody. To have agents act now, mark them with {keys}"))
         dialog = ConfirmDialog(self.machine_state, question, tuple(lines), "Send to all")
         if await self.push_screen_and_await_result(dialog):
             self._start_sending()

@@ -67,6 +67,11 @@ def choose_agents_for_tiles(
     return [*filter(None, kept), *new]
 
 
+def count_candidates(dashboard: DashboardState) -> int:
+    """Return how many agents could be shown as a tile."""
+    return len(_list_candidates(dashboard))
+
+
 def list_agents_left_out(dashboard: DashboardState, shown: Sequence[str], selected: str) -> list[str]:
     """Return the agents that the user would expect in the grid, but that have no tile."""
     if dashboard.marked:

@@ -129,7 +129,7 @@ class PaneSearchLine(Horizontal):
         if scope is None and self._is_searching_terminal:
             return SEARCHING
         if self._shows_conversation():
-            return self._conversation.search_state or ("In the conversation" if self._can_switch_view() else "")
+            return self._describe_state_in_conversation()
         if scope is None:
             return SEARCHING
         current, total = self._terminal.match_number_and_total
@@ -137,6 +137,15 @@ class PaneSearchLine(Horizontal):
             return _NOTHING_FOUND[scope]
         place = " on this screen" if scope is SearchScope.SCREEN else ""
         return f"{current} of {total}{place}"
+
+    def _describe_state_in_conversation(self) -> str:
+        state = self._conversation.search_state
+        if not self._can_switch_view():
+            return state
+        # The search may just have left the terminal, so the line says where it is now.
+        if state == NO_MORE_MATCHES:
+            return "No more matches in the conversation"
+        return state or "In the conversation"
 
     def handle_search_key(self, key: str) -> bool:
         """Close the line on Escape, go to the next match on Down, and to the previous one on Up or Enter.

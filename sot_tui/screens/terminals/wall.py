@@ -20,7 +20,7 @@ from sot_tui.screens.base_screen import BaseScreen
 from sot_tui.screens.list.answering import QuestionAnswerer
 from sot_tui.screens.list.layout import BAR_ROWS
 from sot_tui.screens.machines.outage import format_no_waiting_agents_text
-from sot_tui.screens.terminals.grid_agents import choose_agents_for_tiles, list_agents_left_out
+from sot_tui.screens.terminals.grid_agents import choose_agents_for_tiles, count_candidates, list_agents_left_out
 from sot_tui.screens.terminals.grid_layout import MAX_TILES, MIN_TILES, GridArea
 from sot_tui.screens.terminals.tile import GridTile
 from sot_tui.screens.terminals.typing_session import TerminalVisit, TypingPlace, can_type_to
@@ -183,14 +183,18 @@ class TerminalGridScreen(BaseScreen[None]):
 
     def _report_agents_left_out(self) -> None:
         left_out = list_agents_left_out(self.dashboard, self.shown, self._first_visit.agent)
-        if not left_out:
-            return
+        how_to_choose = f"To choose the tiles, mark agents in the list with {key_label_for('mark')}"
+        total = count_candidates(self.dashboard)
         is_short = len(left_out) <= _MAX_NAMED_AGENTS
         names = self.machine_state.format_agent_names(left_out) if is_short else f"{len(left_out)} agents"
-        if self.dashboard.marked:
+        if left_out and self.dashboard.marked:
             message = f"No room or no terminal here for {names}"
+        elif left_out:
+            message = f"No room for {names}. {how_to_choose}"
+        elif total > len(self.shown) and not self.dashboard.marked:
+            message = f"{len(self.shown)} of {total} agents are shown. {how_to_choose}"
         else:
-            message = f"No room for {names}. To choose the tiles, mark agents in the list with {key_label_for('mark')}"
+            return
         self.call_later(self.machine_state.show_success, message)
 
     @on(TerminalView.Changed)

@@ -308,7 +308,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     else:
         details += [
             PlanFact("Keeps", branch_and_folder, FactRole.ROUTINE),
-            PlanFact("Reason", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
+            PlanFact("Not removed", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
         ]
     is_replayed = plan.replays_commits(options) and (plan.commits_behind_target or plan.commits.has_borrowed)
     rewrites = plan.choose_method(options) == SQUASH or is_replayed

@@ -119,7 +119,7 @@ def _list_cleanup_summary_fields(plan: PullRequestPlan, *, clean: bool) -> list[
         return []
     branch_and_folder = f"Branch {removal.source.branch} and {removal.source.path}"
     if removal.keep_reason or not clean:
-        return [("Keeps", branch_and_folder), ("Reason", removal.keep_reason if clean else "")]
+        return [("Keeps", branch_and_folder), ("Not removed", removal.keep_reason if clean else "")]
     return [
         ("Teardown", removal.settings.teardown),
         ("Ends", ", ".join(occupant.name for occupant in removal.rows)),

@@ -41,7 +41,7 @@ def test_session_is_at_rest_after_its_main_turn_ended_by_itself(agent, report, i
             "MyRepo-box",
             "claude",
             BY_SIGNAL_FILE,
-            "a line typed into its terminal; directly if your draft is in the way (after a minute if you are there)",
+            "a line typed into its terminal; a hook is used if your draft is in the way",
         ),
         ("Docs-box", "claude", BY_SIGNAL_FILE, "a hook"),
         ("Docs-box", "codex", BY_SERVER, "its server"),

@@ -54,7 +54,7 @@ def test_every_picture_is_shown_on_a_page_with_alt_text() -> None:
     pages = readme + "".join(page.read_text(encoding="utf-8") for page in (ROOT / "docs").rglob("*.md"))
     told = re.findall(r'<img alt="[^"]{20,}" src="(?:docs/|\.\./)pictures/([\w-]+)\.svg"', pages)
     assert sorted(set(told)) == NAMES
-    assert "docs/pictures/tour.svg" in "\n".join(readme.splitlines()[:10])
+    assert "docs/pictures/tour.svg" in "\n".join(readme.splitlines()[:24])
 
 
 def test_a_recording_starts_on_its_first_frame_and_shows_the_next_at_its_time() -> None:

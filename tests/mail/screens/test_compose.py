@@ -317,6 +317,7 @@ async def test_confirmed_broadcast_gives_every_other_handle_a_copy(comm_home: Pa
         await opened.pilot.press(*"green", "ctrl+s")
         await wait_for_screen(opened, ConfirmDialog)
         assert "Send this to 2 agents?" in opened.screen_text()
+        assert "This wakes nobody" in opened.screen_text()
         assert opened.app.screen.query_one("#confirm-no", Button).has_focus
         await opened.pilot.press("enter")
         await wait_for_screen(opened, ComposeScreen)

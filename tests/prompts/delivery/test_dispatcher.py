@@ -274,6 +274,7 @@ async def test_stop_requested_twice_presses_esc_once_and_holds_the_queue(engine,
     first = await engine.run_command(InterruptTurn(API))
     assert (escapes, engine.queue.hold, first.message[:7]) == (["api"], INTERRUPTED, "Stopped")
     assert "Still running in the background: a sub-agent" in first.message
+    assert first.around_name[0] == "Stopped "
     assert "already being stopped" in second[0].message
     assert (await engine.run_command(InterruptTurn(API))).succeeded
 

@@ -1,8 +1,8 @@
-"""`C` on agents whose turn was cut off."""
+"""`C` on agents whose turn was cut off, and `Ctrl+X`, which cuts one off."""
 
 import pytest
 
-from sot_tui.engine.client import ContinueStoppedAgents
+from sot_tui.engine.client import CommandOutcome, ContinueStoppedAgents, InterruptTurn
 from tests.support.screens.scenes import open_scene, press
 
 AGENTS = {"running": "o", "ended": "-", "crashed": "x", "other": "o"}
@@ -30,3 +30,10 @@ async def test_continue_with_another_agent_selected_names_all_and_asks_first():
         assert not one.engine.commands_of_type(ContinueStoppedAgents)
         await press(one, "C", "right", "enter")
         assert one.engine.commands_of_type(ContinueStoppedAgents) == [ContinueStoppedAgents()]
+
+
+async def test_stopped_agent_is_called_as_in_the_list():
+    async with open_scene({"shop": "* Editing"}) as one:
+        one.engine.answers[InterruptTurn] = CommandOutcome.about_agent("Stopped ", "shop~2", "", succeeded=True)
+        await press(one, "ctrl+x")
+        await one.until(lambda: one.widget_text("#message") == "Stopped Claude Code in shop")

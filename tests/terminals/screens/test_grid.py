@@ -66,6 +66,12 @@ async def test_low_tile_crops_its_terminal_also_while_the_user_types_there():
         assert size_of(one, "api") == (78, 20)
 
 
+async def test_grid_says_that_idle_agents_have_no_tile():
+    async with open_scene({"api": "o", "cli": "o", "web": "o"}) as one:
+        await press(one, "w")
+        await one.until(lambda: "2 of 3 agents are shown. To choose the tiles" in one.screen_text())
+
+
 async def test_grid_keeps_its_tiles_between_visits_and_names_who_has_none():
     async with open_scene(BUSY) as one:
         await press(one, "G", "w")

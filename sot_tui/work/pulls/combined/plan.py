@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from sot_tui.pulls.values import CombinedRequest, GitHubRepository
     from sot_tui.work.merges.plan import MergePlan
 
+BRANCH_PREFIX = "tasks/"
+
 
 class Destination(NamedTuple):
     """The remote that a request's branch is pushed to."""
@@ -114,8 +116,8 @@ def _describe_push(destination: Destination, existing: CombinedRequest | None) -
     if destination.project:
         opens = f"In {destination.project.full_name}, with each task's title and planned text"
     else:
-        opens = "You do, at the address that is shown afterwards"
-    return [("Pushes", f"A new branch to {remote}, with one commit for each task"), ("Opens", opens)]
+        opens = "Nothing. Open the pull request yourself; a link is shown if one is known"
+    return [("Pushes", f"A new branch {BRANCH_PREFIX}… to {remote}, with one commit for each task"), ("Opens", opens)]
 
 
 def _find_destination(plan: MergePlan, existing: CombinedRequest | None) -> Destination:

@@ -20,7 +20,13 @@ from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeSt
 from sot_tui.work.merges.records import log_merge_event
 from sot_tui.work.pulls import description, opening, push, shared_branch
 from sot_tui.work.pulls.combined import following, links, text
-from sot_tui.work.pulls.combined.plan import choose_title, group_by_target, plan_combined_request, was_sent_as_accepted
+from sot_tui.work.pulls.combined.plan import (
+    BRANCH_PREFIX,
+    choose_title,
+    group_by_target,
+    plan_combined_request,
+    was_sent_as_accepted,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -31,7 +37,6 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.moving import BuiltTask
     from sot_tui.work.pulls.combined.plan import CombinedRequestPlan
 
-BRANCH_PREFIX = "tasks/"
 _CHANGED = "The pull request, its remote or the target's unpushed commits have changed since you looked. Look again"
 
 
