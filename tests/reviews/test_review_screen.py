@@ -345,7 +345,7 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         review.state.dashboard.marked.add(review.line.identity)
         await review.act("accept_task")
         assert (review.line.mark.accepted, review.state.dashboard.marked) == ("second", set())
-        monkeypatch.setattr(availability, "can_write_to", lambda _: False)
+        monkeypatch.setattr(availability, "explain_why_cannot_write_to", lambda _: "It cannot get messages")
         assert "cannot get messages" in await review.act("send")
         review.state.name = "atlas"
         assert "is on atlas" in screen.explain_why_action_unavailable("open_editor")

@@ -112,7 +112,7 @@ async def test_rebound_help_key_closes_the_help_and_no_key_is_cut_off(comm_home,
         await opened.until(lambda: opened.widget_text("#help-text"))
         await opened.pilot.press("tab")
         text = " ".join(opened.widget_text("#help-text").split())
-        assert "alt+f alt+g Read its work, and then each task that waits for you. Also shift+F6." in text
+        assert "alt+f alt+g Read its changes, and then each task that waits for you. Also shift+F6." in text
         assert "pgup One page up. Also ^b." in text
         await opened.pilot.press("f2")
         await opened.until(lambda: opened.app.screen is opened.nav)

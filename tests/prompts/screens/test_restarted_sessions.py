@@ -43,7 +43,7 @@ async def test_draft_reaches_its_agent_after_a_restart_or_clear(change):
         await press(one, "r", *"go on", "escape")
         await show(one, SECOND, joined={ADDRESS: FIRST._replace(**change)})
         await press(one, "u")
-        assert "Prompt for Claude Code in notes~pts3" in one.screen_text()
+        assert "Prompt for Claude Code (pts3) in notes" in one.screen_text()
         assert "no agent" not in one.screen_text()
         await press(one, "escape")
         one.nav.select(make_conversation_key(SECOND))
@@ -135,4 +135,4 @@ async def test_prompt_box_names_the_one_of_several_agents_that_predates_setup_be
     async with open_scene({}, (80, 24)) as one:
         await show(one, FIRST, SECOND._replace(channel=BY_SIGNAL_FILE))
         await press(one, "g", "plus", "j", "plus", "r")
-        await one.until(lambda: "May not reach Claude Code in notes~pts3: started before setup?" in one.screen_text())
+        await one.until(lambda: "May not reach Claude Code (pts3) in notes: started before setup?" in one.screen_text())
