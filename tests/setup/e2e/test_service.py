@@ -50,7 +50,8 @@ def test_service_reports_push_values_that_the_daemon_lacks_and_the_fix_works(box
         return box.run(*words, env=box.env | more)[1].decode()
 
     secret = {"STEWARD_NTFY_URL": "https://ntfy.example/SECRET"}
-    line = "URL is secret, so the service file leaves it out and the background service sends no notifications: "
+    effect = "the background service sends no notifications"
+    line = f"$STEWARD_NTFY_URL is secret, so the service file leaves it out and {effect}: "
     out = said(secret, "service", "install")
     assert line in out
     assert "set STEWARD_NTFY_URL_FILE to the path, and install again\n" in out
