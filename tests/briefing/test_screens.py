@@ -56,7 +56,7 @@ def test_push_gives_the_headline_once(report, body):
     assert push((finish_with(f"I have looked at the cart.\n{report}", state=DONE, registry_entries={}), NOW)) == [body]
 
 
-@pytest.mark.parametrize(("chosen", "tries", "words"), [(0, 2, "goes back once"), (1, 1, "waits for you")])
+@pytest.mark.parametrize(("chosen", "tries", "words"), [(0, 2, "goes back to the agent once"), (1, 1, "waits for you")])
 async def test_plan_sends_a_failure_back_once_unless_the_user_has_chosen(chosen, tries, words):
     async with open_scene(make_scene()) as opened:
         dialog = PlanDialog(opened.app.machine_state, replace(REQUEST, tries=chosen), PLAN, may_be_one=False)

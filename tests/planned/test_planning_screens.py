@@ -28,7 +28,7 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     window.wait_for_text("Start an agent in shop")
     window.send("\x1b[200~- touch a\r  - echo [b]x[/b] $(id)\r- git push\x1b[201~")
     window.wait_for_text("from main · a plan first")
-    window.press(*["Tab"] * 9)
+    window.press(*["Tab"] * 5, "Enter", *["Tab"] * 4)
     window.wait_for_text("▌ now")
     window.type("after late")
     window.wait_for_text("after shop/late is merged")

@@ -229,7 +229,7 @@ def test_machine_is_kept_awake_only_for_a_task_that_can_start_without_the_user(h
 
 async def test_first_task_of_a_list_starts_alone(engine):
     await engine.store(make_fleet("+ Done"), StoredTask(make_task("a")), StoredTask(make_task("b")))
-    assert await engine.schedule() == [(STARTING, "starting"), (WAITING, "once the first has started")]
+    assert await engine.schedule() == [(STARTING, "starting"), (WAITING, "waits for the first task's agent to start")]
 
 
 @pytest.mark.parametrize(

@@ -191,6 +191,8 @@ class FolderSuggestions(ResultWithErrorField):
     """Whether that project's last agent got a new worktree."""
     can_share: bool | None = None
     """Whether several agents may work in that project's folder. None from an engine that is too old for that."""
+    prefers_sandbox: bool = False
+    """Whether that project's last plan used the agents' sandboxes, which its next one then does too."""
 
 
 @frozen

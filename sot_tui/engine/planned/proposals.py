@@ -72,7 +72,7 @@ class ProposalStore:
         try:
             await self.replace(proposal.id, proposal._replace(text="", tasks=planned))
         except RefusedError as error:  # the tasks are stored already, so the plan has not failed
-            text = f"@{proposal.address} will not be told how its tasks end: {error.message}"
+            text = f"@{proposal.address} will not be notified of how its tasks end: {error.message}"
             self._core.log_event(EventTopic.ROW, text, succeeded=False)
 
     async def replace(self, proposal_id: str, replacement: Proposal | None) -> None:
@@ -95,7 +95,7 @@ async def _decline_proposal(context: CommandContext, command: DeclineProposal) -
     store = context.get(ProposalStore)
     proposal = await store.require_open(command.id)
     await store.replace(proposal.id, proposal._replace(text="", is_declined=True))
-    return CommandOutcome(succeeded=True, message="Declined the list. Its agent is told")
+    return CommandOutcome(succeeded=True, message="Declined the list. Its agent is notified")
 
 
 class ProposerMessenger:

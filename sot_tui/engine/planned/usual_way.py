@@ -11,6 +11,7 @@ from sot_tui.agents.permission_modes import SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.caller import start_defaults
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
+from sot_tui.fleet.planned.agents import has_new_mode_argument
 from sot_tui.fleet.planned.guards import UsualWay
 
 if TYPE_CHECKING:
@@ -39,10 +40,7 @@ def wants_sandbox(request: PlanTasks, defaults: LastUsedAgentAndArguments, table
     """Return whether the user has chosen the sandbox, for this plan or else for the project's last one."""
     if request.mode or not defaults.sandbox:
         return request.mode == SANDBOX
-    # A mode among arguments that were typed for this plan is a newer choice than the last plan's.
-    typed = request.arguments or ()
-    is_new = typed != defaults.arguments.get(request.agent, ())
-    return not (is_new and arguments.has_option_or_subcommand(table, typed, table.options.modes))
+    return not has_new_mode_argument(table, request.arguments or (), defaults.arguments.get(request.agent, ()))
 
 
 async def read_shells(context: CommandContext, command: PlanTasks, agents: Sequence[str]) -> dict[str, AgentShell]:

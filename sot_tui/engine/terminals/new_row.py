@@ -204,6 +204,7 @@ def suggest_project_and_unused_worktrees(
     except SotError as error:
         return replace(result, error=error.message)
     result = replace(result, prefers_worktree=defaults.worktree and not split_worktree_path(project.root)[0])
+    result = replace(result, prefers_sandbox=defaults.sandbox)
     return replace(result, last_agent=defaults.agent, arguments=tuple(defaults.arguments.items()))
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import IN_TURN
-from sot_tui.fleet.planned.values import STARTING_NOTE
+from sot_tui.fleet.planned.values import FIRST_START_NOTE, STARTING_NOTE
 
 if TYPE_CHECKING:
     from sot_tui.fleet.planned.conditions import ConditionVerdict
@@ -64,7 +64,7 @@ def decide_start(task: PlannedTask, facts: StartFacts, now: float) -> StartDecis
     if facts.hold:
         return StartDecision(_hold(free, facts.hold.reason))
     if facts.free_places > 0:
-        note = "once the first has started" if facts.follows_first_start else STARTING_NOTE
+        note = FIRST_START_NOTE if facts.follows_first_start else STARTING_NOTE
     elif facts.free_places == 0:
         note = "next"
     else:

@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 from sot_tui.agents import arguments, catalog
+from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sot_tui.agents.definition import AgentDefinition
     from sot_tui.fleet.planned.values import PlannedTask
 
-_SANDBOX_MEANING = (
-    "sandbox: it never asks. Its commands are offline, and write only to its folder, git and temporary files. "
-    "The set-up and the check still run with your rights"
-)
+_MEANINGS = {
+    SANDBOX: (
+        "it never asks. Its commands are offline, and write only to its folder, git and temporary files. "
+        "The set-up and the check still run with your rights"
+    ),
+    EDITS_AND_CHECK: "it edits files and runs exactly the project's check without asking",
+}
 
 
 class TaskAgent(NamedTuple):
@@ -35,15 +40,24 @@ def name_agent(key: str) -> str:
     return catalog.get_agent_definition(key).name if key in catalog.BUILT_IN else key
 
 
-def describe_mode(agent: str, mode: str, argv: Sequence[str]) -> str:
-    if mode == SANDBOX:
-        return _SANDBOX_MEANING
-    if mode == EDITS_AND_CHECK:
-        return f"{mode}: it edits files and runs exactly the project's check without asking"
+def has_new_mode_argument(table: AgentDefinition, typed: Sequence[str], remembered: Sequence[str]) -> bool:
+    """Return whether the user has just typed a permission mode, which is a newer choice than the last plan's."""
+    return tuple(typed) != tuple(remembered) and arguments.has_option_or_subcommand(table, typed, table.options.modes)
+
+
+def name_mode(agent: str, mode: str, argv: Sequence[str]) -> str:
+    """Return what both the start form and the plan call a permission mode."""
+    if mode in _MEANINGS:
+        return mode
     if mode not in {"", USUAL}:
         return f"{mode} mode"
     is_own = arguments.strip_permission_mode(catalog.get_agent_definition(agent), argv) == tuple(argv)
     return "your usual permissions" if is_own else "permissions as its arguments say"
+
+
+def describe_mode(agent: str, mode: str, argv: Sequence[str]) -> str:
+    name = name_mode(agent, mode, argv)
+    return f"{name}: {_MEANINGS[mode]}" if mode in _MEANINGS else name
 
 
 def describe_modes(agents: Sequence[TaskAgent]) -> str:
@@ -51,6 +65,23 @@ def describe_modes(agents: Sequence[TaskAgent]) -> str:
     modes = {agent.key: describe_mode(agent.key, agent.mode, agent.arguments) for agent in agents}
     usual = modes[agents[0].key]
     return ". ".join([usual, *(f"{name_agent(key)}: {mode}" for key, mode in modes.items() if mode != usual)])
+
+
+def runs_like(task: PlannedTask, agent: TaskAgent) -> bool:
+    """Return whether a task has this agent and its permission mode. Other arguments, such as a model, may differ."""
+    if task.agent != agent.key:
+        return False
+    sandbox = get_adapter(agent.key).load_sandbox()
+    is_sandboxed = sandbox is not None and sandbox.is_in(task.arguments)
+    if is_sandboxed or agent.mode == SANDBOX:
+        return is_sandboxed and agent.mode == SANDBOX
+    if agent.mode == EDITS_AND_CHECK and not task.allowed_check:
+        return False
+    return _list_mode_arguments(task.agent, task.arguments) == _list_mode_arguments(agent.key, agent.arguments)
+
+
+def _list_mode_arguments(agent: str, argv: Sequence[str]) -> set[str]:
+    return set(argv) - set(arguments.strip_permission_mode(catalog.get_agent_definition(agent), argv))
 
 
 def name_agents_of_task(task: PlannedTask) -> str:

@@ -22,8 +22,8 @@ MEANINGS = {
     FOLLOWERS: "tasks of their own, after their parent",
 }
 RUN_COSTS = {
-    SIDE_BY_SIDE: "quickest, but no task has another's work",
-    IN_ORDER: "slower, and a failure holds the rest",
+    SIDE_BY_SIDE: "quickest, but no task sees another's changes",
+    IN_ORDER: "slower, and a failure stops the rest",
 }
 BY_USER = "by you"
 """Why a line in `TaskList.skip` is left out."""

@@ -23,6 +23,7 @@ MAX_TASK_CHARS = 2_000_000
 """The limit for the text of all planned tasks together, because they share one file."""
 TITLE_CHARS = 200
 STARTING_NOTE = "starting"
+FIRST_START_NOTE = "waits for the first task's agent to start"
 
 
 @json_keys(wants_review="review", max_tries="tries", time_limit_secs="time_limit")
@@ -92,7 +93,8 @@ class PlannedTask(NamedTuple):
         return (self.project, self.planned_at) == (other.project, other.planned_at)
 
     def describe_wait(self, now: float) -> str:
-        if self.is_held or self.held_since or (self.note and not self.when.kind):
+        is_only_reason = self.note == FIRST_START_NOTE or bool(self.note and not self.when.kind)
+        if self.is_held or self.held_since or is_only_reason:
             return self.note
         return ", ".join(filter(None, (format_condition(self.when, now), self.note)))
 

@@ -26,7 +26,7 @@ from sot_tui.screens.dialogs.spawn_draft import StartFormDraft
 from sot_tui.screens.dialogs.spawn_fields import StartFormFields
 from sot_tui.screens.dialogs.spawn_form import WORKTREE, FormError
 from sot_tui.screens.dialogs.spawn_start import AgentStarter
-from sot_tui.screens.dialogs.spawn_suggestions import get_known_env_vars_of_machine
+from sot_tui.screens.dialogs.spawn_suggestions import LIST_OF_FIELD, get_known_env_vars_of_machine
 from sot_tui.screens.internals.widgets import paste_text
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.prompt_field import PromptField
@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 _LIST_CHARS = 5 * PROMPT_CHARS
+_TASK_BOX_ACTIONS = frozenset({"new_line", "open_editor", "paste_image"})
 _ROOMY_LINES = 36
 """In a lower window, the fields below the task scroll."""
 
@@ -124,11 +125,14 @@ class StartAgentDialog(Dialog[str]):
         self._fields.focus("agent")
 
     def get_key_hint_label(self, action: UserAction) -> str:
-        return "change these" if action.name == "complete" and not self.has_class("-open") else action.label
+        if action.name != "complete":
+            return action.label
+        if not self.has_class("-open"):
+            return "change these"
+        return action.label if self._fields.get_field_name(self.focused) in LIST_OF_FIELD else "next"
 
     def should_show_key_hint(self, name: str) -> bool:
-        del name
-        return True
+        return name not in _TASK_BOX_ACTIONS or self.focused is self._task_box
 
     def action_suggestion_up(self) -> None:
         self._suggestions.active_autocomplete.select_previous()
@@ -152,6 +156,7 @@ class StartAgentDialog(Dialog[str]):
 
     def on_descendant_focus(self) -> None:
         self._fields.note_focus(self.focused)
+        self.update_key_hint_line()
         self._redraw()
 
     def on_resize(self) -> None:
@@ -194,6 +199,7 @@ class StartAgentDialog(Dialog[str]):
         self._suggestions.refresh_suggestion_lists()
         self.set_widget_text("spawn-title", self._form.format_title(self._suggestions.project))
         self.set_widget_line("spawn-summary", self._fields.summarize())
+        self._fields.show_folded_values()
         self._show_progress_or_problem()
 
     @on(PromptField.WarningChanged)

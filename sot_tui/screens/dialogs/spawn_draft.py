@@ -48,8 +48,9 @@ class StartFormDraft:
 
 
 def reset_form(dashboard: DashboardState, agent: str) -> None:
-    """Forget a form that has been started or planned. The next one defaults to the same agent."""
-    dashboard.form = StartAgentForm(agent=agent)
+    """Forget a form that has been started or planned. The next one defaults to the same agent, but not to a shell."""
+    form = StartAgentForm(agent=agent)
+    dashboard.form = form if form.is_chosen_program_an_agent else StartAgentForm()
     draft = dashboard.drafts.get(_SLOT)
     if draft:
         dashboard.drafts.discard(draft)

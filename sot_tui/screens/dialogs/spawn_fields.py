@@ -1,4 +1,8 @@
-"""The start form's fields besides the task. They are hidden until the user asks for them, or one has an error."""
+"""The start form's fields besides the task, in two steps: who works where, and then "More options".
+
+Each step is hidden until the user asks for it, or one of its fields has an error. A field that cannot apply is left
+out.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +13,16 @@ from textual.content import Content
 from textual.widgets import Input
 
 from sot_tui.agents import catalog
+from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
-from sot_tui.fleet.planned.agents import describe_mode
+from sot_tui.fleet.planned.agents import name_mode
 from sot_tui.screens import show
+from sot_tui.screens.dialogs import spawn_summary
 from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, StartAgentForm
+from sot_tui.screens.dialogs.spawn_more import MoreOptionsLine
 from sot_tui.screens.dialogs.spawn_suggestions import LIST_OF_FIELD, StartFormSuggestions, paint_suggestion
+from sot_tui.screens.planned.defaults import DEFAULT_TRIES
+from sot_tui.screens.planned.plan_text import describe_tries
 from sot_tui.screens.planned.when_field import WhenField
 from sot_tui.screens.widgets.field import TextField, build_form_row
 from sot_tui.screens.widgets.lines import LineList
@@ -34,24 +43,24 @@ AGENTS = (
 """The programs that are always offered. Other agents are added if they are installed."""
 _HINTS = {
     "folder": "The project's path",
-    "account": "The one that your shell chooses",
-    "command": "A program and its arguments",
+    "account": "Your usual account",
+    "command": "Such as npm run dev",
     "arguments": "Optional, such as --model NAME",
     "branch": "",
     "base": "",
-    "name": "Optional; only you see it",
-    "tries": "At passing the check; a plan gives two",
+    "name": "Optional; shown in the list",
+    "tries": "",
 }
 """The text fields, with what each shows while it is empty."""
-_WHO_AND_WHERE = ("agent", "command", "machine", "folder", "where", "branch", "base")
+_WHO_AND_WHERE = ("agent", "command", "machine", "folder", "where", "branch")
 """The machine is before the folder, because it decides which folders there are."""
-_OF_PLANS = ("mode", "when", "tries", "review")
-_FIELDS = (*_WHO_AND_WHERE, "account", "arguments", "name", *_OF_PLANS)
-_TAB_ORDER = ("task", *_FIELDS, "start")
+_MORE_OPTIONS = ("base", "account", "arguments", "name", "mode", "when", "tries", "review")
+_FIELDS = (*_WHO_AND_WHERE, *_MORE_OPTIONS)
+_TAB_ORDER = ("task", *_WHO_AND_WHERE, "more", *_MORE_OPTIONS, "start")
 _NAME_BY_WIDGET_ID = {f"spawn-{name}": name for name in _TAB_ORDER}
 _LOCATIONS = (RadioOption(HERE, "this folder"), RadioOption(WORKTREE, "a new worktree"))
 _REVIEWS = (RadioOption("", "no review"), RadioOption("yes", "by another agent, once the check passes"))
-_OWN_MODE = RadioOption("", "as in your settings")
+_TRIES_OF_ORDINARY_START = "1; with more, a failed check goes back to the agent"
 
 
 class StartFormFields:
@@ -98,10 +107,12 @@ class StartFormFields:
             )
         }
         self._when = WhenField(form.when, lambda: dialog.machine_state.fleet, self._leave)
+        self._more = MoreOptionsLine(self._focus_first_option, self.focus_next)
+        self._is_unfolded = False
         self._rows: dict[str, Horizontal] = {}
 
     def compose(self) -> Widget:
-        return Vertical(*self._build_rows(), id="spawn-fields")
+        return Vertical(*self._build_rows(), self._more, id="spawn-fields")
 
     def _build_rows(self) -> Iterator[Horizontal]:
         widgets: dict[str, Widget] = {**self.texts, **self._groups, "when": self._when}
@@ -129,10 +140,21 @@ class StartFormFields:
         return _NAME_BY_WIDGET_ID.get(widget.id or "", "") if widget is not None else ""
 
     def focus(self, name: str) -> None:
-        """Focus a field, and open the fields unless it is the task."""
+        """Focus a field, and open the step of the form that it is in."""
         if name != "task":
             self._dialog.add_class("-open")
-        self._dialog.set_focus(self._dialog.query_one(f"#spawn-{name}"))
+        was_folded = name in _MORE_OPTIONS and not self._is_unfolded
+        self._is_unfolded |= was_folded
+        self._dialog.set_focus(self._get_widget(name))
+        if was_folded:
+            self._show_applicable_rows()
+
+    def _get_widget(self, name: str) -> Widget:
+        return self._dialog.query_one(f"#spawn-{name}")
+
+    def _focus_first_option(self) -> None:
+        applicable = self._list_applicable()
+        self.focus(next(name for name in _MORE_OPTIONS if name in applicable))
 
     def visit_folder(self) -> None:
         """Jump from the task to the folder. Leaving that field then leads back to the task."""
@@ -141,7 +163,7 @@ class StartFormFields:
 
     def focus_next(self) -> None:
         """Focus the next field that applies, including one that has only just been revealed."""
-        order = [name for name in _TAB_ORDER if name not in self._rows or self._rows[name].display]
+        order = self._list_reachable()
         current = self.get_field_name(self._dialog.focused)
         if current in {"task", "agent"}:
             self._returns_to_task = False
@@ -158,7 +180,8 @@ class StartFormFields:
         return True
 
     def note_focus(self, focused: Widget | None) -> None:
-        """Highlight the label of the focused field."""
+        """Highlight the label of the focused field, and hide one that was kept only while it had the focus."""
+        self._show_applicable_rows()
         for row in self._rows.values():
             has_focus = focused is not None and row in focused.ancestors
             row.query_one(".spawn-label").set_class(has_focus, "here")
@@ -253,23 +276,44 @@ class StartFormFields:
 
     def show_applicable(self, error: str | None = None) -> None:
         """Show the fields that apply to the chosen agent and place."""
-        form = self._form
-        folders = self.suggestions.folders
-        definition = catalog.get_agent_definition(self._form.agent)
         if not self.is_starting:  # otherwise the new agent itself would count as occupying the folder
             self._propose_location()
-        modes = (_OWN_MODE, *(RadioOption(name, name) for name, _ in definition.start_modes))
-        if self._groups["mode"].options != modes:
-            self._groups["mode"].set_options(modes)
-            self._groups["mode"].set_selected(form.modes.get(form.agent, ""))
+        self._show_modes()
+        is_planned = self._form.is_planned
+        self.texts["tries"].placeholder = describe_tries(DEFAULT_TRIES) if is_planned else _TRIES_OF_ORDINARY_START
+        self._show_applicable_rows()
+        self._changed(error)
+
+    def _show_modes(self) -> None:
+        form = self._form
+        folders = self.suggestions.folders
+        mode = form.choose_mode(folders)
+        names = [name for name, _ in catalog.get_agent_definition(form.agent).start_modes]
+        if mode == SANDBOX or form.proposes_sandbox(folders):
+            names.append(SANDBOX)
+        usual = RadioOption("", name_mode(form.agent, "", form.list_extra_arguments(folders)))
+        options = (usual, *(RadioOption(name, name) for name in names))
+        group = self._groups["mode"]
+        if (group.options, group.selected_key) != (options, mode):
+            group.set_options(options)
+            group.set_selected(mode)
+
+    def _list_applicable(self) -> list[str]:
+        """List the fields that can have an effect, and the focused one, which must not vanish under the user's keys."""
+        form = self._form
+        folders = self.suggestions.folders
+        definition = catalog.get_agent_definition(form.agent)
         is_agent = form.is_chosen_program_an_agent
         has_worktree = form.shown_location == WORKTREE
+        is_outside_git = bool(self.suggestions.project) and not folders.in_git
         can_be_checked = has_worktree or bool(form.tries) or form.review
         applies = {
+            "task": form.runs_agent or bool(form.task),
             "machine": len(self._machines) > 1,
+            "where": has_worktree or not is_outside_git,
             "account": bool(definition.accounts) and (len(folders.accounts) > 1 or bool(form.account)),
             "command": form.agent == "command",
-            "mode": is_agent and bool(definition.start_modes),
+            "mode": is_agent and len(self._groups["mode"].options) > 1,
             "arguments": is_agent,
             "when": is_agent,
             "branch": has_worktree,
@@ -277,9 +321,20 @@ class StartFormFields:
             "tries": is_agent and can_be_checked,
             "review": is_agent and can_be_checked,
         }
-        for name, is_shown in applies.items():
-            self._rows[name].display = is_shown
-        self._changed(error)
+        focused = self.get_field_name(self._dialog.focused)
+        return [name for name in _TAB_ORDER if applies.get(name, True) or name == focused]
+
+    def _list_reachable(self) -> list[str]:
+        folded = ("more",) if self._is_unfolded else _MORE_OPTIONS
+        return [name for name in self._list_applicable() if name not in folded]
+
+    def _show_applicable_rows(self) -> None:
+        shown = set(self._list_reachable())
+        # A path leads through folders outside git, so this row would blink while one is typed.
+        if self._dialog.focused is self.texts["folder"] and self._rows["where"].display:
+            shown.add("where")
+        for name, widget in (("task", self._get_widget("task")), ("more", self._more), *self._rows.items()):
+            widget.display = name in shown
 
     def _propose_location(self) -> None:
         form = self._form
@@ -288,6 +343,7 @@ class StartFormFields:
             is_in_git=suggestions.folders.in_git if suggestions.project else None,
             is_in_use=bool(suggestions.find_agent_working_in_folder()),
             was_last_choice=bool(suggestions.project) and suggestions.folders.prefers_worktree,
+            can_share=bool(suggestions.folders.can_share),
         )
         self._groups["where"].set_selected(where, is_provisional=not self._is_location_known)
         if where == WORKTREE:
@@ -299,31 +355,28 @@ class StartFormFields:
         """Whether to show a location. The proposal depends on the folder, which the engine must describe first."""
         return self.suggestions.listed_path is not None or bool(self._form.where) or self._form.shown_location != HERE
 
+    # -- what is out of sight ------------------------------------------------------------------------------------------
+
     def summarize(self) -> str:
         """Say who works where, when and in which permission mode. The title names the project."""
         form = self._form
-        base = self._form.base.strip() or self.texts["base"].placeholder
+        folders = self.suggestions.folders
         who = form.command if form.agent == "command" else dict(self._groups["agent"].options).get(form.agent, "")
-        if not self._is_location_known:
-            place = ""
-        elif self.suggestions.shares_folder:
-            place = "sharing this folder"
-        elif form.shown_location != WORKTREE:
-            place = "in this folder"
-        else:
-            place = f"in a new worktree from {base}" if base else "in a new worktree"
+        place = ""
+        if self._is_location_known:
+            default_base = self.texts["base"].placeholder
+            place = spawn_summary.describe_place(form, default_base, shares_folder=self.suggestions.shares_folder)
         if len(self._machines) > 1:
             place += f" on {form.machine or 'this machine'}"
-        if not form.is_chosen_program_an_agent:
-            return f"{who} · {place}"
-        extra = form.get_extra_arguments_text(self.suggestions.folders)
-        account = f"as {form.account}" if form.account else ""
+        program = f"{who} {spawn_summary.describe_program_options(form, folders)}"
+        return spawn_summary.join_parts((program, place, *spawn_summary.list_task_options(form, folders)))
+
+    def show_folded_values(self) -> None:
+        form = self._form
+        folders = self.suggestions.folders
         parts = (
-            f"{who} {extra} {account}",
-            place,
-            form.when.strip() or ("a plan first" if form.is_list else "now"),
-            describe_mode(form.agent, form.modes.get(form.agent, ""), extra.split()),
-            f"up to {form.tries} tries" if form.tries.strip() else "",
-            "then a review" if form.review else "",
+            spawn_summary.describe_base(form, self.texts["base"].placeholder),
+            spawn_summary.describe_program_options(form, folders),
+            *spawn_summary.list_task_options(form, folders),
         )
-        return " · ".join(" ".join(part.split()) for part in parts if part)
+        self._more.show_values(spawn_summary.join_parts(parts))

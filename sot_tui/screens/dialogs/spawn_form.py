@@ -11,11 +11,14 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.content import Content
 
 from sot_tui.agents import arguments, catalog
+from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.permission_modes import SANDBOX, USUAL
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.base.user_input import RemoteEnvironmentVariables, resolve_typed_path, split_shell_command as command_words
 from sot_tui.engine.client import CreateRow, FolderSuggestions, StartRowResult, format_command_failure
 from sot_tui.fleet.machine_keys import name_machine
+from sot_tui.fleet.planned.agents import has_new_mode_argument
 from sot_tui.fleet.planned.task_list import is_clearly_list, parse_list_path
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
@@ -29,7 +32,11 @@ HERE = "here"
 WORKTREE = "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
-TOO_OLD_TO_SHARE = "The running daemon is too old to share a folder; update and restart it"
+TOO_OLD_TO_SHARE = "The background service is too old to share a folder; update and restart it"
+
+EXAMINED_CHARS = 20_000
+"""How much of the task is read at each key, to tell whether it is a list."""
+_TITLES = {catalog.SHELL.key: "Start a shell", "command": "Run a command"}
 
 REMOTE_HOME = "~/"
 """The folder that the form proposes on another machine if no agent there is selected."""
@@ -47,6 +54,14 @@ def to_absolute_path(text: str, environ: Mapping[str, str] = os.environ) -> str:
         base = ""
     resolved = resolve_typed_path(text, environ, base)
     return os.path.normpath(resolved) if text.strip() in {".", ".."} else resolved.replace("/./", "/")
+
+
+def _split_unfinished(command: str) -> tuple[str, ...]:
+    """Split a command that is still being typed, and so may have an open quote."""
+    try:
+        return tuple(shlex.split(command))
+    except ValueError:
+        return tuple(command.split())
 
 
 class FormError(NamedTuple):
@@ -80,7 +95,7 @@ class StartAgentForm:
     prefilled_by_machine: dict[str, str] = dataclass_field(default_factory=dict)
     """The folders that were proposed on the machines that were chosen before."""
     modes: dict[str, str] = dataclass_field(default_factory=dict)
-    """The chosen permission mode, per agent."""
+    """The chosen permission mode, per agent; "" is the user's usual one. Without an entry, the form proposes one."""
     when: str = ""
     tries: str = ""
     review: bool = False
@@ -101,13 +116,21 @@ class StartAgentForm:
         return self.agent not in {catalog.SHELL.key, "command"}
 
     @property
+    def runs_agent(self) -> bool:
+        """Whether an agent is started, which a command such as `claude --model opus` does too."""
+        if self.agent != "command":
+            return self.is_chosen_program_an_agent
+        words = _split_unfinished(self.command)
+        return bool(words and arguments.find_interactive_agent_in_command(words, catalog.BUILT_IN))
+
+    @property
     def is_draft(self) -> bool:
         texts = (self.task, self.name, self.command, self.branch, self.base, self.account, self.when, self.tries)
         return self.folder != self.prefilled or any(texts) or any(self.typed_arguments.values())
 
     @property
     def is_list(self) -> bool:
-        return is_clearly_list(self.task[:20_000]) or bool(parse_list_path(self.task[:1000]))
+        return is_clearly_list(self.task[:EXAMINED_CHARS]) or bool(parse_list_path(self.task[:1000]))
 
     @property
     def waits(self) -> bool:
@@ -115,10 +138,42 @@ class StartAgentForm:
         return not "now".startswith(self.when.strip().lower()) or self.is_list
 
     @property
+    def is_planned(self) -> bool:
+        """Whether a plan follows the form."""
+        is_followed_up = self.tries.strip() not in {"", "0"} or self.review
+        is_sandboxed = self.modes.get(self.agent) == SANDBOX
+        return self.is_chosen_program_an_agent and (self.waits or is_followed_up or is_sandboxed)
+
+    @property
     def agrees_to_share(self) -> bool:
-        """Whether the user has chosen the folder itself. A planned task needs one of its own all the same."""
-        is_planned = self.is_chosen_program_an_agent and (self.waits or bool(self.tries.strip()) or self.review)
-        return self.where == HERE and not is_planned
+        """Whether the folder may be one in which another agent works.
+
+        A shell or a server is meant to run beside it. An agent needs the user's choice, and a planned task needs a
+        folder of its own all the same.
+        """
+        if not self.runs_agent:
+            return self.shown_location == HERE
+        return self.where == HERE and not self.is_planned
+
+    def proposes_sandbox(self, folders: FolderSuggestions) -> bool:
+        """Return whether a plan takes the sandbox over from the project's last one, unless a mode is chosen."""
+        if not (folders.prefers_sandbox and get_adapter(self.agent).load_sandbox()):
+            return False
+        remembered = dict(folders.arguments).get(self.agent, ())
+        table = catalog.get_agent_definition(self.agent)
+        return not has_new_mode_argument(table, self.list_extra_arguments(folders), remembered)
+
+    def choose_mode_of_plan(self, folders: FolderSuggestions) -> str:
+        return self.modes.get(self.agent, SANDBOX if self.proposes_sandbox(folders) else "")
+
+    def choose_mode(self, folders: FolderSuggestions) -> str:
+        """Return the permission mode that the form shows; "" is the user's usual one."""
+        return self.choose_mode_of_plan(folders) if self.is_planned else self.modes.get(self.agent, "")
+
+    def request_mode_of_plan(self, folders: FolderSuggestions) -> str:
+        """Return the mode to ask a plan for. It would take an empty one as leave to use the last plan's."""
+        declines_sandbox = self.proposes_sandbox(folders) and self.modes.get(self.agent) == ""
+        return USUAL if declines_sandbox else self.choose_mode(folders)
 
     def preselect_last_used_agent(self, folders: FolderSuggestions) -> None:
         """Preselect the project's last used agent, if it is still installed and the user has not chosen one."""
@@ -128,6 +183,9 @@ class StartAgentForm:
     def get_extra_arguments_text(self, folders: FolderSuggestions) -> str:
         """Return the extra arguments for the chosen agent: the typed ones, or else those remembered for the project."""
         return self.typed_arguments.get(self.agent, shlex.join(dict(folders.arguments).get(self.agent, ())))
+
+    def list_extra_arguments(self, folders: FolderSuggestions) -> tuple[str, ...]:
+        return _split_unfinished(self.get_extra_arguments_text(folders))
 
     def prefill_folder(self, folder: str) -> None:
         """Prefill the folder, defaulting to the working directory. A form that the user has edited keeps its folder."""
@@ -155,17 +213,20 @@ class StartAgentForm:
             self.prefers_folder = True
 
     def choose_folder_or_worktree(
-        self, *, is_in_git: bool | None, is_in_use: bool, was_last_choice: bool = False
+        self, *, is_in_git: bool | None, is_in_use: bool, was_last_choice: bool = False, can_share: bool = False
     ) -> str:
         """Return where the agent will work: `HERE` (in the folder itself) or `WORKTREE`.
 
         An explicit choice by the user wins. Otherwise the result is `WORKTREE` if another agent uses the folder, the
         project's last agent got one, the task waits, or `keeps_worktree` is set, but never for a folder outside git.
         With `prefers_folder`, only the first reason counts. `is_in_git` is None if that is not known yet.
+
+        A shell or a command stays in a folder that is in use, provided that it `can_share` that.
         """
+        must_leave = is_in_use and (self.runs_agent or not can_share)
         suits_agent = (was_last_choice or self.waits) and self.is_chosen_program_an_agent
         is_proposed = (self.keeps_worktree or suits_agent) and not self.prefers_folder
-        wants_worktree = is_in_git is not False and (is_in_use or is_proposed)
+        wants_worktree = is_in_git is not False and (must_leave or is_proposed)
         self.shown_location = self.where or (WORKTREE if wants_worktree else HERE)
         return self.shown_location
 
@@ -182,7 +243,8 @@ class StartAgentForm:
             (self.get_main_repo_for_new_worktree(project) or project or self.folder.strip()).rstrip("/")
         )
         place = f"{name}@{self.machine}" if name and self.machine else name
-        title = Content.styled("Start an agent in " if place else "Start an agent", "b")
+        action = _TITLES.get(self.agent, "Start an agent")
+        title = Content.styled(f"{action} in " if place else action, "b")
         source = Content.styled(" (from your draft)" if self.is_folder_from_draft else "", "$warning")
         return title + show.make_sanitized_content(place, "b $primary") + source
 

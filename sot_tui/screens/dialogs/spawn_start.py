@@ -90,7 +90,7 @@ class AgentStarter:
                 agent=start.agent,
                 account=start.account,
                 arguments=start.arguments,
-                mode=start.mode,
+                mode=form.request_mode_of_plan(self._suggestions.folders),
                 tries=parse_tries(form.tries),
                 review=form.review,
                 base=start.base,

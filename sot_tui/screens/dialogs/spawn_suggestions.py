@@ -119,12 +119,14 @@ class StartFormSuggestions:
 
     @property
     def shares_folder(self) -> bool:
-        """Whether the new agent would start beside another one, because the user chose that."""
+        """Whether the new agent would start beside another one, as the form allows."""
         return self._form.agrees_to_share and bool(self.folders.can_share and self.find_agent_working_in_folder())
 
     def describe_use_of_folder(self) -> str:
         """Say who already works in the form's folder and what follows from that; empty if nobody does."""
         occupant = self.find_agent_working_in_folder()
+        if self.shares_folder and not self._form.runs_agent:
+            return f"It runs beside {occupant}, in the same folder"
         if self.shares_folder:
             return f"Shared with {occupant}: they work on the same files"
         return f"This folder is in use by {occupant}" if occupant else ""

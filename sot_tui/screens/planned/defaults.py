@@ -10,7 +10,7 @@ from sot_tui.agents.permission_modes import SANDBOX
 if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
 
-_DEFAULT_TRIES = 2
+DEFAULT_TRIES = 2
 TIME_LIMITS = (3600, 2 * 3600, 4 * 3600, 8 * 3600, 0, 900, 1800)
 """The time limits to cycle through, in seconds; 0 is none. The first is proposed unless the settings have one."""
 
@@ -26,7 +26,7 @@ def fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
         is_from_settings = plan.is_time_limit_set or plan.time_limit > 0
         request = replace(request, time_limit=plan.time_limit if is_from_settings else TIME_LIMITS[0])
     if not request.tries and any(task.has_worktree for task in plan.tasks):
-        request = replace(request, tries=_DEFAULT_TRIES)
+        request = replace(request, tries=DEFAULT_TRIES)
     # The engine may have taken the sandbox from the project's last plan.
     if any(agent.mode == SANDBOX for agent in plan.agents):
         request = replace(request, mode=SANDBOX)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.errors import RefusedError
 from sot_tui.fleet.planned import task_list
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog
@@ -53,8 +54,8 @@ async def plan_from_form(screen: BaseScreen[Any], request: PlanTasks) -> str | U
             listed = Unplanned.ONE_TASK if is_one_task else Unplanned.CANCELLED
         if listed is not Unplanned.ONE_TASK:
             return listed
-    # A single task needs a plan only if it waits, or if the engine has to follow it up.
-    if request.when.kind or request.tries or request.review:
+    # A single task needs a plan only if it waits, if the engine has to follow it up, or to get the sandbox.
+    if request.when.kind or request.tries or request.review or request.mode == SANDBOX:
         return await _show_plan(screen, request)
     return Unplanned.ONE_TASK
 

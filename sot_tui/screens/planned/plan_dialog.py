@@ -91,6 +91,8 @@ class PlanDialog(PlanView[str | Unplanned]):
 
     def get_key_hint_label(self, action: UserAction) -> str:
         row = self._selected
+        if action.name == "settle" and self._warning:
+            return plan_text.label_fixing_key(self._warning, self.request)
         if action.name == "leave_out" and isinstance(row, FoldedLines):
             return "unfold"
         is_left_out = isinstance(row, ListLine) and bool(row.left_out)

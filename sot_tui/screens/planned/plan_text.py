@@ -29,8 +29,16 @@ _SETTING_ROWS = 8
 
 
 def find_solution(warning: PlanWarning, request: PlanTasks) -> Solution | None:
-    """Return what the key for solving does about a warning, if it can do anything."""
+    """Return what the key for fixing does about a warning, if it can do anything."""
     return get_kind(warning).find_solution(warning, request.agent)
+
+
+def label_fixing_key(warning: PlanWarning, request: PlanTasks) -> str:
+    """Without a solution, the key only makes the plan anew, in case the user has fixed the cause."""
+    solution = find_solution(warning, request)
+    if solution is None:
+        return "look again"
+    return "try it" if solution in {Solution.TRY_AGENT, Solution.TRY_AGENT_AGAIN} else "fix"
 
 
 def describe_remedy(warning: PlanWarning, request: PlanTasks, machine: str) -> str:
@@ -53,7 +61,7 @@ def fit_warning(problem: str, remedy: str, width: int, rows: int) -> str:
 
 
 def sort_warnings(request: PlanTasks, plan: TaskPlan) -> list[PlanWarning]:
-    """Put first those that a key can solve. A trial that runs keeps the place of its offer."""
+    """Put first those that a key can fix. A trial that runs keeps the place of its offer."""
 
     def is_left_to_user(warning: PlanWarning) -> bool:
         return not (ON_TRIAL.covers(warning) or find_solution(warning, request))
@@ -94,7 +102,7 @@ def list_settings(
     limit = format_time_limit(request.time_limit or 0)
     settings.append(("Time limit", f"{limit} for each task" if request.time_limit else limit))
     if request.tries:
-        settings.append(("Tries", _describe_tries(request.tries)))
+        settings.append(("Tries", describe_tries(request.tries)))
     return [*settings, ("Mode", describe_modes(agents))]
 
 
@@ -114,15 +122,15 @@ def _describe_run(run: str, task_count: int) -> list[tuple[str, str]]:
     key = key_label_for("run", KeyContext.PLAN)
     return [
         ("Run", f"{MEANINGS[run]}: {RUN_COSTS[run]}"),
-        (f" or, by {key}", "in order: each has the work before it, but waits for it"),
+        ("", f"or in order ({key}), so that each builds on the one before"),
     ]
 
 
-def _describe_tries(tries: int) -> str:
+def describe_tries(tries: int) -> str:
     if tries == 1:
         return "1, so a failed check waits for you"
     times = "once" if tries == 2 else f"up to {tries - 1} times"
-    return f"{tries}, so a failed check goes back {times}"
+    return f"{tries}, so a failed check goes back to the agent {times}"
 
 
 def format_settings(settings: list[tuple[str, str]], width: int, *, is_compact: bool) -> list[Content]:

@@ -274,7 +274,7 @@ class PlanView(YesNoDialog[T]):
         question = f"Plan {pluralize(len(tasks), 'task')} in {project}{self._name_author()}?"
         title = self.place.machine.prefix_title_with_machine(question)
         if self.warnings:
-            title += f"  {pluralize(len(self.warnings), 'warning')}, after the tasks"
+            title += f"  {pluralize(len(self.warnings), 'warning')} below"
         return show.make_sanitized_content(show.fit_to_width(title, width), "b")
 
     def _format_note(self, width: int) -> list[Content]:

@@ -51,7 +51,7 @@ async def _cancel(screen: BaseScreen[None], tasks: Sequence[tuple[MachineState, 
     ids = {task.id for _, task in tasks}
     for machine, task in tasks:
         followers = (other for other in machine.fleet.planned_tasks.values() if other.when.folder == task.folder)
-        facts += [("Holds", other.listed_as) for other in followers if other.id not in ids]
+        facts += [("Needed by", other.listed_as) for other in followers if other.id not in ids]
     machine, first = tasks[0]
     count = pluralize(len(tasks), "planned task")
     # For a single task, offer to remove the whole list that it belongs to.

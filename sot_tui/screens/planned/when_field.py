@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values import Fleet
 
 _SHOWN_LINES = 6
+_HINT = "Now. Or at 02:00, after NAME, in turn (as others finish)"
 
 
 def suggest_conditions(fleet: Fleet, typed: str) -> list[str]:
@@ -55,7 +56,7 @@ class WhenField(Vertical):
         super().__init__()
         self._get_fleet = get_fleet
         self._leave = leave
-        self.field = TextField(text, "Now. Or in turn, after NAME, at 02:00 …", id="spawn-when", compact=True)
+        self.field = TextField(text, _HINT, id="spawn-when", compact=True)
         self.field.intercepted_keys = frozenset({"up", "down", "tab", "enter"})
         self.field.key_handler = self._handle_key
         self._lines = LineList(paint_suggestion)

@@ -9,6 +9,7 @@ from textual.content import Content
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.fleet.planned.agents import name_agents_of_task
+from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -35,6 +36,8 @@ def explain_not_started(name: str) -> str:
 def format_planned_task(task: PlannedTask, now: float) -> Content:
     """Return the pane's text: what the task waits for, how it will be started, and its prompt."""
     wait = task.describe_wait(now)
+    if task.when.kind == IN_TURN and task.note in {"", "next"}:
+        wait += ": only a few agents work at a time"
     choices = ["In a new worktree" if task.has_worktree else "In its folder", name_agents_of_task(task)]
     sandbox = get_adapter(task.agent).load_sandbox()
     # The sandbox's own arguments are shown as one word.

@@ -30,7 +30,7 @@ class _ModeKind(WarningKind):
 class _BrokenSandboxKind(WarningKind):
     def advise_in_dashboard(self, warning: PlanWarning, agent: str, keys: PlanKeys) -> str:
         del warning, agent
-        return f"Press {keys.solve} to try again, or {keys.mode} for another mode"
+        return f"Press {keys.fix} to try again, or {keys.mode} for another mode"
 
 
 TRUST = WarningKind("trust", Solution.ANSWER_QUESTION, overrides_remedy=True)

@@ -37,4 +37,4 @@ def warn_of_failed_service(message: str) -> PlanWarning:
 
 
 def warn_of_shell(note: str) -> PlanWarning:
-    return PlanWarning(SHELL.topic, note, "Otherwise the tasks go without")
+    return PlanWarning(SHELL.topic, note, "Otherwise the tasks run without it")

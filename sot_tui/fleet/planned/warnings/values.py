@@ -28,7 +28,7 @@ class PlanWarning(NamedTuple):
 
 
 class Solution(Enum):
-    """What the dashboard's key for solving can do. The value completes "Press s to"."""
+    """What the dashboard's key for fixing can do. The value completes "Press s to"."""
 
     MAKE_NESTED_ITEMS_TASKS = "make such lines tasks"
     LEAVE_OUT = "leave it out"
@@ -53,7 +53,7 @@ class Solution(Enum):
 class PlanKeys(NamedTuple):
     """The labels of the keys that a dashboard's advice can name."""
 
-    solve: str
+    fix: str
     mode: str
 
 
@@ -83,7 +83,7 @@ class WarningKind:
 
     def advise_in_dashboard(self, warning: PlanWarning, agent: str, keys: PlanKeys) -> str:
         if solution := self.find_solution(warning, agent):
-            return f"Press {keys.solve} to {solution.value}"
+            return f"Press {keys.fix} to {solution.value}"
         return warning.remedy or "Check its own settings"
 
     def advise_in_shell(self, warning: PlanWarning, agent: str, *, will_ask: bool) -> str:
@@ -91,7 +91,7 @@ class WarningKind:
         del agent, will_ask
         if self._shell_remedy and self._advises(warning):
             return self._shell_remedy.format(line=warning.line)
-        return warning.remedy or "Plan it in the dashboard, which offers a way on"
+        return warning.remedy or "Plan it in the dashboard, which can fix this"
 
     def _advises(self, warning: PlanWarning) -> bool:
         return self._overrides_remedy or not warning.remedy

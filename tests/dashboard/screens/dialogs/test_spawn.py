@@ -44,8 +44,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-TO_ARGUMENTS = ("tab", "enter", "enter", "enter")
-"""From the task, past the agent, the folder and the choice of a worktree."""
+TO_ARGUMENTS = ("tab", "enter", "enter", "enter", "enter")
+"""From the task, past the agent, the folder and the choice of a worktree, and into the further options."""
 ROOMY = (120, 40)
 SHELL = "/bin/sh -c 'echo up; read x'"
 
@@ -165,15 +165,15 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
         opened.app.dashboard.form = StartAgentForm(str(folder), "command", command=SHELL)
         await opened.pilot.press("n", "ctrl+s")
         await until_started(opened)
-        assert left(opened) == StartAgentForm(agent="command")
+        assert left(opened) == StartAgentForm()
         await opened.pilot.press("n")
         await opened.until(lambda: opened.widget_text("#spawn-result") == "This folder is in use by Api")
         assert "● a new worktree" in opened.widget_text("#spawn-where")
-        await opened.pilot.press("tab", "enter", *"nope", "enter", "enter", "left")
-        await opened.until(lambda: "Shared with Api" in opened.widget_text("#spawn-result"))
+        await opened.pilot.press("tab", "left", "enter", *"nope", "enter", "enter")
+        await opened.until(lambda: "It runs beside Api" in opened.widget_text("#spawn-result"))
         await refused("another Branch: there is a branch wt/command-2", "branch", "right", "enter", *"command-2")
         await refused("a branch name has up to", "branch", "ctrl+u", *"../x")
-        await refused("there is no branch v9 to start from", "base", "ctrl+u", *"x", "enter", *"v9")
+        await refused("there is no branch v9 to start from", "base", "ctrl+u", *"x", "enter", "enter", *"v9")
         assert not tree.parent.exists()
         await opened.pilot.press("ctrl+u", "shift+tab")
         await refused("nope was not found", "command", "ctrl+u", "enter", "enter", *"Fix login")
@@ -199,7 +199,7 @@ async def test_worktree_base_is_shown_and_completed_and_its_warnings_appear(keys
         opened.app.dashboard.form = StartAgentForm("/src/a", where="worktree", task="x")
         await press(opened, "n")
         await opened.until(lambda: "worktree from main" in opened.screen_text(), "the default base")
-        await press(opened, *["tab"] * 5)
+        await press(opened, *["tab"] * 5, "enter")
         await opened.until(lambda: "origin/main" in opened.screen_text(), "the branches")
         assert "^s start" in opened.screen_text()
         await press(opened, *keys.split(), "ctrl+s")
@@ -331,7 +331,7 @@ async def test_task_starts_the_same_agent_and_arguments_in_a_folder_whose_agent_
 async def test_typed_arguments_are_not_replaced_by_those_of_another_project() -> None:
     client = FakeClient(fleet_with_rows())
     remembered = (("claude", ("--model", "opus")), ("codex", ("--search",)))
-    client.answers[ListFolders] = FolderSuggestions(project="/a", arguments=remembered)
+    client.answers[ListFolders] = FolderSuggestions(project="/a", in_git=True, arguments=remembered)
     client.answers[CreateRow] = StartRowResult(succeeded=False, message="no")
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -473,7 +473,7 @@ async def test_one_of_several_accounts_is_chosen_the_same_way_as_a_folder(comm_h
         await until_open(opened)
         account = form(opened).query_one("#spawn-account", Input)
         known = form(opened).query_one("#spawn-accounts", LineList)
-        await opened.until(lambda: form(opened).query_one("#spawn-account-line").display, "the accounts are known")
+        await opened.until(lambda: form(opened)._suggestions.folders.accounts, "the accounts are known")
         await opened.pilot.press("shift+tab", *f"{folder}", "enter", *TO_ARGUMENTS)
         await opened.until(lambda: form(opened).focused is account, "the account")
         await opened.until(lambda: list(known.line_keys) == ["default", "wife", "work"], "all of them")
@@ -495,8 +495,8 @@ async def test_form_asks_for_no_account_if_there_is_only_one() -> None:
     app = SotApp(client)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("n")
-        assert not app.screen.query_one("#spawn-account-line").display
         await pilot.press(*TO_ARGUMENTS)
+        assert not app.screen.query_one("#spawn-account-line").display
         assert app.focused is app.screen.query_one("#spawn-arguments")
 
 
