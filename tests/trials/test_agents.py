@@ -75,3 +75,12 @@ def test_record_that_the_agent_has_replaced_is_not_read(tmp_path, replace):
     script.write_script(str(tmp_path), str(tmp_path), "true")
     replace(tmp_path / ".sot-tui-trial/output")
     assert script.read_run(str(tmp_path)) is None
+
+
+@pytest.mark.e2e
+def test_no_trial_is_offered_once_a_task_has_run_in_that_mode(night, machine):
+    machine.start()
+    night.plan("tax", "touch tax")
+    night.wait_for(tax="passed")
+    until(lambda: find_trial_warning(night.preview()) is None, night.describe)
+    assert find_trial_warning(night.preview(mode="auto"))

@@ -2,6 +2,7 @@
 
 A trial is a planned task, so it starts exactly as one, and the next engine ends it if this one is killed. Once it has a
 result, its terminal and its worktree are removed. A success is stored, and a failure is kept in memory for the plan.
+No trial is offered once a real task has run in the same way.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents.permission_modes import USUAL
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.caller import start_defaults
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.client import EventTopic, RemovePrompt, StopAgentTerminal
@@ -21,10 +23,11 @@ from sot_tui.engine.planned import leftovers, planning
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.planned.trials import failures, script
 from sot_tui.engine.terminals.agent_processes import is_start_held_up
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.first_starts import awaits_first_prompt
 from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
-from sot_tui.fleet.planned.agents import name_agent
+from sot_tui.fleet.planned.agents import name_agent, runs_like
 from sot_tui.fleet.planned.conditions import NOW
 from sot_tui.fleet.planned.task_file import FAILED, StoredTask
 from sot_tui.fleet.planned.task_list import ListedTask
@@ -56,6 +59,10 @@ def _identify(agent: TaskAgent) -> str:
     return f"{agent.key} {agent.mode or USUAL}"
 
 
+def _has_changed_nothing(check: WorkCheck | None) -> bool:
+    return check is not None and check.state is CheckState.NO_CHANGES
+
+
 class AgentTrials:
     def __init__(self, core: EngineCore) -> None:
         self._core = core
@@ -84,8 +91,21 @@ class AgentTrials:
             trial = _identify(agent)
             if trial in self.list_running(project):
                 yield warnings.report_running_trial(agent.key)
-            elif trial not in choice.passed_trials:
-                yield self._failures.get((project, trial), warnings.offer_trial(agent.key))
+            elif trial in choice.passed_trials:
+                continue
+            elif failure := self._failures.get((project, trial)):
+                yield failure
+            elif not self._has_done_task(project, agent):
+                yield warnings.offer_trial(agent.key)
+
+    def _has_done_task(self, project: str, agent: TaskAgent) -> bool:
+        """Return whether a planned task has already come to a result with this agent and mode."""
+        checks = self._core.fleet.checks
+        return any(
+            stored.task.project == project and runs_like(stored.task, agent)
+            for stored in self._store.contents.finished
+            if stored.commit or _has_changed_nothing(checks.get(make_terminal_agent_id(stored.row)))
+        )
 
     def draft_task(self, request: PlanTasks, choice: AgentChoice) -> StoredTask | None:
         """Return the task that tries `request.try_agent`, unless one runs already. It runs git."""
