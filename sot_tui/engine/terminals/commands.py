@@ -107,7 +107,7 @@ async def _open_shell(context: CommandContext, command: command_types.OpenShell)
     `command.beside` is a terminal's key or an absolute path. If the agent works in a folder below its project's root,
     the shell starts there.
     """
-    rows = context.get(TerminalServices).require_rows()
+    rows = await context.get(TerminalServices).require_rows_once_loaded()
     async with context.get(TerminalServices).opening_shell:  # or two requests could each open a shell
         row = rows.find_terminal(command.beside)
         if row:

@@ -6,6 +6,7 @@ They also record which conversation an agent in a container is in, to resume it.
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import conversations
@@ -40,6 +41,7 @@ WAKE_THREADS = 4
 """Threads that count unread mail for the wake, so that a busy inbox delays no other row."""
 
 _TASK_FIELDS = ("turns", "planned_tasks", "started_tasks", "decisions", "checks", "reviews", "merges")
+_LOAD_SECS = 5.0
 
 
 class TerminalServices:
@@ -93,6 +95,13 @@ class TerminalServices:
         if self.rows is None:
             raise EngineUnavailable(self._core.fleet.read_only_reason or "the agents on this machine are not known yet")
         return self.rows
+
+    async def require_rows_once_loaded(self) -> RowManager:
+        """Like `require_rows`, for a command that the user can give in the dashboard's very first frame."""
+        if self._core.fleet.is_host:
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self.loaded.wait(), _LOAD_SECS)
+        return self.require_rows()
 
     async def supervise(self, mark_healthy: Callable[[], None]) -> None:
         """Supervise this machine's terminals, and keep their agents marked as alive in the registry.

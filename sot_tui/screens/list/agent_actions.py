@@ -126,12 +126,8 @@ class AgentActions(ActionGroup):
     async def action_shell(self) -> None:
         from sot_tui.screens.list import lifecycle
 
-        await lifecycle.open_shell(
-            self.machine_state.dashboard,
-            self.selection.get_selected_entry_or_raise(),
-            self.terminal,
-            self.terminal_size(),
-        )
+        dashboard = self.machine_state.dashboard
+        await lifecycle.open_shell_for_selection(dashboard, self.selection, self.terminal, self.terminal_size())
 
     def action_end(self) -> None:
         task = self._availability.find_task_to_reject()

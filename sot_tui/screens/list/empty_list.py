@@ -20,7 +20,8 @@ _TASK_FILE = re.compile(r"TODO|(?i:(todo|tasks|plan|backlog)\.(md|txt))")
 _HOW_TO_BEGIN = """\
 [b]Start an agent[/]  Press [b]$new[/] and type its task.
 [b]Leave a list[/]    Press [b]$new[/] and $list.
-[b]Land the work[/]   [b]$review[/] shows each checked result, and [b]$merge[/] merges what you accept."""
+[b]Land the work[/]   [b]$review[/] shows each checked result, and [b]$merge[/] merges what you accept.
+[b]Open a shell[/]    Press [b]$shell[/], for example to run a dev server."""
 _WHAT_APPEARS = "Agents appear here, also from other terminals. Those that need you come first."
 
 
@@ -46,6 +47,7 @@ def _explain_how_to_begin(task_file: str | None) -> Content:
         new=key_label_for("new_agent"),
         list=f"type {task_file}, or paste your tasks" if task_file else "paste your tasks, one on each line",
         review=key_label_for("changes"),
+        shell=key_label_for("shell"),
         merge=key_label_for("merge"),
     )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -60,13 +61,44 @@ async def open_shell(
     return_to_round: Callable[[], None] | None = None,
 ) -> None:
     """Open a shell in an agent's folder, and focus it."""
-    machine_state = dashboard.get_machine(line)
     agent = line.agent
     origin = TerminalLeaveDestination(line=line.identity, return_to_round=return_to_round)
     row = agent.row
     # From a side shell, the new shell opens beside the same agent.
     beside = (row.beside or row.id) if row else agent.work_folder
-    outcome = await machine_state.client.run_command(OpenShell(beside, size))
+    await _enter_new_shell(dashboard.get_machine(line), OpenShell(beside, size), focus, origin)
+
+
+async def open_shell_for_selection(
+    dashboard: DashboardState, selection: AgentSelection, focus: TerminalFocusController, size: tuple[int, int]
+) -> None:
+    """Open a shell in the selected agent's folder. Without one, open it in the project."""
+    line = selection.selected_entry
+    if line and _has_own_folder(line):
+        await open_shell(dashboard, line, focus, size)
+        return
+    machine, folder = choose_start_folder(dashboard, selection)
+    command = OpenShell(folder or _find_default_folder(machine), size)
+    await _enter_new_shell(machine, command, focus, TerminalLeaveDestination())
+
+
+def _has_own_folder(line: AgentListEntry) -> bool:
+    agent = line.agent
+    return not (agent.is_user or agent.planned_task) and bool(agent.row or agent.root)
+
+
+def _find_default_folder(machine: MachineState) -> str:
+    """Return the folder in which the dashboard was opened, or on another machine the home folder."""
+    if not machine.name:
+        with suppress(OSError):  # the working directory was deleted
+            return os.getcwd()
+    return machine.fleet.user_home or "/"
+
+
+async def _enter_new_shell(
+    machine_state: MachineState, command: OpenShell, focus: TerminalFocusController, origin: TerminalLeaveDestination
+) -> None:
+    outcome = await machine_state.client.run_command(command)
     if outcome.succeeded and outcome.row in machine_state.fleet.rows:
         focus.enter_shell(machine_state.prefix_key_with_machine(make_terminal_agent_id(outcome.row)), origin)
     else:
