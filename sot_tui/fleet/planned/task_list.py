@@ -22,7 +22,7 @@ MEANINGS = {
     FOLLOWERS: "tasks of their own, after their parent",
 }
 RUN_COSTS = {
-    SIDE_BY_SIDE: "quickest, but no task sees another's changes",
+    SIDE_BY_SIDE: "quickest, but no task sees another's work",
     IN_ORDER: "slower, and a failure stops the rest",
 }
 BY_USER = "by you"
