@@ -328,6 +328,7 @@ class Context:
         self.core = SimpleNamespace(fleet=Fleet())
         self.opening_shell = asyncio.Lock()
         self.require_rows = lambda: bench.rows
+        self.require_rows_once_loaded = lambda: run_inline(self.require_rows)
         self.forgotten = []
         self.commands = []
         self.forget_interrupted_turn = self.forgotten.append
