@@ -212,7 +212,12 @@ _ACTIONS = (
         KeyContext.AGENTS, "divider_right", ("greater_than_sign",), "", "Move the divider to the right.", gives_way=True
     ),
     UserAction(
-        KeyContext.AGENTS, "shell", ("exclamation_mark",), "shell", "Open a shell in this agent's folder.", writes=True
+        KeyContext.AGENTS,
+        "shell",
+        ("exclamation_mark",),
+        "shell",
+        "Open a shell in this agent's folder, or else in the project.",
+        writes=True,
     ),
     UserAction(
         KeyContext.AGENTS, "details", ("I",), "details", "Show details: why it has this status, and since when."

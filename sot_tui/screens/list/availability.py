@@ -133,6 +133,8 @@ class ActionAvailability:
             return ""
         if name == "undo" and accepted.is_rejected(line):
             return ""
+        if name == "shell" and (line is None or line.agent.is_local or line.agent.is_user):
+            return self._why_unavailable_for_agents("new_agent")  # without an agent's folder, it opens in the project
         if name in {"move_up", "move_down"}:
             return "Select a planned task first"
         is_about_line = name in _NEED_LINE - {"mark"} and not (name in _FOR_MARKED and selection.marked_entries)

@@ -26,6 +26,7 @@ TAX = "shop-wt-tax"
         ("other", "shell", "no folder on this machine"),
         ("a; reboot", "copy", "not a valid address"),
         ("api", "shell", ""),
+        ("far", "shell", "Nothing was sent"),
     ],
 )
 async def test_action_says_why_it_does_not_fit_the_selected_agent(selected, action, reason):
