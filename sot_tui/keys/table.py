@@ -156,7 +156,7 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Commit its files, or merge its branch or all marked ones. Asks first.",
+        "Commit in a main checkout, merge its branch or all marked ones, or open a pull request. Asks first.",
         writes=True,
     ),
     UserAction(
@@ -227,7 +227,7 @@ _ACTIONS = (
         writes=True,
     ),
     UserAction(
-        KeyContext.AGENTS, "details", ("I",), "details", "Show details: why it has this status, and since when."
+        KeyContext.AGENTS, "details", ("I",), "details", "Show details: why it has this status, its model and usage."
     ),
     UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
     UserAction(KeyContext.AGENTS, "review", ("asterisk",), "", _REVIEW, writes=True, gives_way=True),
@@ -240,7 +240,9 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.AGENTS, "pin", ("p",), "pin", "Pin it to the top of its section, or unpin it.", writes=True),
     UserAction(KeyContext.AGENTS, "compose", ("c",), "", "Write a new message to anybody.", writes=True),
-    UserAction(KeyContext.AGENTS, "broadcast", ("b",), "", "Write to all agents at once.", writes=True),
+    UserAction(
+        KeyContext.AGENTS, "broadcast", ("b",), "", "Write to all agents at once. It wakes none of them.", writes=True
+    ),
     UserAction(
         KeyContext.AGENTS, "away", ("A",), "", "Toggle away mode: agents ask here, not in their terminals.", writes=True
     ),
@@ -740,8 +742,8 @@ _ACTIONS = (
     UserAction(KeyContext.PLAN, "text", ("t",), "text", "Show the agent's whole text."),
     UserAction(KeyContext.PLAN, "leave_out", ("l",), "leave out", "Leave it out, or put it back."),
     UserAction(KeyContext.PLAN, "agent", ("a",), "agent", "Give this task to another agent."),
-    UserAction(KeyContext.PLAN, "share", ("b",), "both", "Share the list with a second agent, or stop that."),
-    UserAction(KeyContext.PLAN, "run", ("r",), "run", "Run side by side, in order or by phase."),
+    UserAction(KeyContext.PLAN, "share", ("b",), "both agents", "Share the list with a second agent, or stop that."),
+    UserAction(KeyContext.PLAN, "run", ("r",), "run order", "Run side by side, in order or by phase."),
     UserAction(
         KeyContext.PLAN, "details", ("d",), "nested items", "Make nested items tasks, or details of their task."
     ),
@@ -916,7 +918,9 @@ _ACTIONS = (
     UserAction(KeyContext.LISTS, "first", ("home", "g"), "", "Go to the first line."),
     UserAction(KeyContext.LISTS, "last", ("end", "G"), "", "Go to the last line."),
     UserAction(KeyContext.EVERYWHERE, "help", ("question_mark",), "help", _KEYS_HELP),
-    UserAction(KeyContext.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action or agent by name."),
+    UserAction(
+        KeyContext.EVERYWHERE, "command_palette", ("ctrl+p",), "", "Find any action in your own words, or an agent."
+    ),
     UserAction(KeyContext.EVERYWHERE, "change_theme", ("T",), "", "Choose a theme."),
     UserAction(KeyContext.EVERYWHERE, "open_settings", ("comma",), "", "Edit your settings and keys in your editor."),
     UserAction(KeyContext.EVERYWHERE, "quit", ("q",), "quit", "Close the dashboard. Your agents keep running."),

@@ -218,6 +218,7 @@ class StartAgentDialog(Dialog[str]):
             ("Starting …" if self._fields.is_starting else "", "$faint"),
             (self._error, "b $error"),
             (warning, "b $warning"),
+            (self._suggestions.warn_of_existing_branch(), "$warning"),
             (self._suggestions.shell_warning, "$warning"),
         )
         text, style = next(((text, style) for text, style in notes if text), (note, "$second"))

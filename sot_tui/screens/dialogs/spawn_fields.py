@@ -106,7 +106,7 @@ class StartFormFields:
                 ("review", _REVIEWS, "yes" if form.review else "", self._choose_review),
             )
         }
-        self._when = WhenField(form.when, lambda: dialog.machine_state.fleet, self._leave)
+        self._when = WhenField(form.when, lambda: dialog.machine_state, self._leave)
         self._more = MoreOptionsLine(self._focus_first_option, self.focus_next)
         self._is_unfolded = False
         self._rows: dict[str, Horizontal] = {}

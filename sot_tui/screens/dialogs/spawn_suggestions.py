@@ -19,7 +19,7 @@ from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBran
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING, Dialog
-from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, StartAgentForm, to_absolute_path
+from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, WORKTREE, StartAgentForm, to_absolute_path
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete
@@ -129,7 +129,19 @@ class StartFormSuggestions:
             return f"It runs beside {occupant}, in the same folder"
         if self.shares_folder:
             return f"Shared with {occupant}: they work on the same files"
+        if occupant and self._form.shown_location == WORKTREE:
+            return f"A worktree keeps its files apart from those of {occupant}"
         return f"This folder is in use by {occupant}" if occupant else ""
+
+    def warn_of_existing_branch(self) -> str:
+        """Warn if the new worktree is named after a branch whose commits it will not have."""
+        name = self._form.branch.strip()
+        base = self._form.base.strip() or self._branches.default
+        if self._form.shown_location != WORKTREE or name == base or name not in self._branches.names:
+            return ""
+        if name.startswith(WORKTREE_BRANCH_PREFIX):
+            return ""
+        return f"This is a new branch from {base}. To build on {name}, make that the Base, under More options"
 
     def suggest_branch_name(self, refused: Iterable[str] = ()) -> str:
         return self._form.suggest_branch_name(

@@ -45,7 +45,7 @@ class EditTaskDialog(Dialog[None]):
         self._when_draft = FieldDraft.open(
             machine_state, "start-when", task.id, about=f"Start of {task.listed_as}", suggestion=self._shown_when
         )
-        self._when = WhenField(self._when_draft.text, lambda: machine_state.fleet, self._leave_condition)
+        self._when = WhenField(self._when_draft.text, lambda: machine_state, self._leave_condition)
         self._box = PromptBox(machine_state, self.KEY_CONTEXT, self._submit, self._close_unless_saving)
         self._box.field.next_field = self._when.field
 

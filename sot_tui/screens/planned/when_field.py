@@ -20,20 +20,24 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.screens.window_state import MachineState
 
 _SHOWN_LINES = 6
 _HINT = "Now. Or at 02:00, after NAME, in turn (as others finish)"
 
 
-def suggest_conditions(fleet: Fleet, typed: str) -> list[str]:
+def suggest_conditions(machine: MachineState, typed: str) -> list[str]:
     """Return the conditions that contain all typed words; none once the text is one of them."""
-    agents = reversed(get_roster(fleet).listed)
-    names = [
-        labels.display_name(fleet, agent)
-        for agent in agents
+    fleet = machine.fleet
+    agents = [
+        agent
+        for agent in reversed(get_roster(fleet).listed)
         if agent.planned_task or (agent.accepts_prompts and split_worktree_path(agent.work_folder)[0])
     ]
+    names = [labels.display_name(fleet, agent) for agent in agents]
+    if not machine.name:  # another machine does not know the names that the user has given here
+        given = (labels.get_user_marks(fleet, agent, machine.dashboard.marks).name for agent in agents)
+        names = [*filter(None, given), *names]
     offers = ["now", "in turn", "at 02:00", "when the limit resets"]
     offers += [f"after {name}{end}" for name in names for end in ("", " is merged")]
     words = typed.lower().replace("@", "").split()
@@ -52,9 +56,9 @@ class WhenField(Vertical):
     WhenField > TextField, WhenField > LineList { background: $foreground 6%; }
     """
 
-    def __init__(self, text: str, get_fleet: Callable[[], Fleet], leave: Callable[[str], object]) -> None:
+    def __init__(self, text: str, get_machine: Callable[[], MachineState], leave: Callable[[str], object]) -> None:
         super().__init__()
-        self._get_fleet = get_fleet
+        self._get_machine = get_machine
         self._leave = leave
         self.field = TextField(text, _HINT, id="spawn-when", compact=True)
         self.field.intercepted_keys = frozenset({"up", "down", "tab", "enter"})
@@ -74,7 +78,7 @@ class WhenField(Vertical):
         return self.field.value
 
     def _show_suggestions(self) -> None:
-        offers = suggest_conditions(self._get_fleet(), self.field.value) if self.field.has_focus else []
+        offers = suggest_conditions(self._get_machine(), self.field.value) if self.field.has_focus else []
         self._suggestions.show_suggestions(offers, min(_SHOWN_LINES, self.app.size.height // 8))
 
     def on_input_changed(self) -> None:

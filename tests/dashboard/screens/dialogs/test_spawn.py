@@ -167,7 +167,7 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
         await until_started(opened)
         assert left(opened) == StartAgentForm()
         await opened.pilot.press("n")
-        await opened.until(lambda: opened.widget_text("#spawn-result") == "This folder is in use by Api")
+        await opened.until(lambda: opened.widget_text("#spawn-result").endswith("apart from those of Api"))
         assert "● a new worktree" in opened.widget_text("#spawn-where")
         await opened.pilot.press("tab", "left", "enter", *"nope", "enter", "enter")
         await opened.until(lambda: "It runs beside Api" in opened.widget_text("#spawn-result"))

@@ -7,8 +7,10 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.engine.client import (
+    BranchSuggestions,
     CreateRow,
     FolderSuggestions,
+    ListBranches,
     ListFolders,
     OpenShell,
     PlanTasks,
@@ -121,3 +123,12 @@ async def test_shell_opens_in_the_project_while_the_list_is_empty():
         await press(opened, "exclamation_mark")
         await opened.until(lambda: opened.engine.commands_of_type(OpenShell), "the request")
         assert opened.engine.commands_of_type(OpenShell)[0].beside == os.getcwd()
+
+
+@pytest.mark.parametrize(("base", "warns"), [("", True), ("colleague", False)])
+async def test_worktree_named_after_an_existing_branch_says_that_it_lacks_its_work(base, warns):
+    async with open_scene({}) as opened:
+        opened.engine.answers[ListBranches] = BranchSuggestions(names=("main", "colleague"), default="main")
+        await open_form(opened, IN_GIT, where=WORKTREE, branch="colleague", base=base)
+        await opened.until(lambda: opened.app.screen.query_one("#spawn-base").placeholder == "main")
+        assert ("To build on colleague" in opened.screen_text()) is warns
