@@ -55,7 +55,7 @@ async def show_exchange(driver: DashboardDriver) -> None:
     """Show what two agents have written to each other, below the user's unread conversation in the list."""
     await driver.select_agent(make_terminal_agent_id("billing"))
     await driver.pilot.press("m")
-    await driver.wait_until(lambda: driver.shows("main or next?") and driver.shows("conversations"), "the mail")
+    await driver.wait_until(lambda: driver.shows("main or next?") and driver.shows("threads"), "the mail")
     await driver.pilot.press("j")
     await driver.wait_until(lambda: driver.shows("sum(shares)") and driver.shows("from You to"), "the exchange")
 

@@ -11,7 +11,7 @@ from textual.geometry import Spacing
 
 from sot_tui.screens import actions, show
 from sot_tui.screens.actions import KeyContext
-from sot_tui.screens.base_screen import BaseScreen, Dialog
+from sot_tui.screens.base_screen import MEDIUM_FROM, BaseScreen, Dialog
 from sot_tui.screens.dialogs.help_content import KEY_CELLS, HelpContent, HelpEntry, HelpSection
 from sot_tui.screens.widgets.filter import FilterLine
 
@@ -53,7 +53,10 @@ class HelpScreen(Dialog[None]):
             actions.key_label_for(name, self.KEY_CONTEXT) for name in ("search", "next_view", "back")
         )
         more = f"{all_keys} all keys" if self._is_brief else "↑↓ scroll"
-        frame.border_subtitle = Content(f"{search} search · {more} · ^ is Ctrl · {back} closes")
+        hints = [f"{search} search", more, "^ is Ctrl", f"{back} closes"]
+        if self.app.size.width < MEDIUM_FROM:
+            hints.remove(more)
+        frame.border_subtitle = Content(" · ".join(hints))
         self.on_resize()
 
     def on_resize(self) -> None:
