@@ -80,7 +80,7 @@ _MAX_QUOTED_CHARS = 40
 """A longer title is usually the user's task itself, which a sentence does not repeat."""
 _QUOTED_START_CHARS = 20
 _QUOTED_END_CHARS = 14
-"""About how many characters of a title are quoted in a sentence."""
+"""About how many characters are quoted from the start and the end of such a title."""
 
 
 class AgentListSection(IntEnum):
