@@ -28,6 +28,13 @@ class AgentOrShellInFolder(NamedTuple):
     """The mark for a record that is made about its work now. None if no engine numbers its turns."""
     command: str = ""
     """What a shell runs; empty for an idle shell or an agent."""
+    is_setting_up: bool = False
+    """The project's set-up still runs, so its files cannot yet be told from the agent's."""
+
+
+def name_working_agent(occupants: Iterable[AgentOrShellInFolder]) -> str:
+    """Return an agent whose files are not ready to be committed, or "" if there is none."""
+    return next((occupant.name for occupant in occupants if occupant.in_turn or occupant.is_setting_up), "")
 
 
 def find_turn_mark(occupants: Iterable[AgentOrShellInFolder], folder: str) -> TurnMark | None:

@@ -38,6 +38,7 @@ def list_agent_folders_and_activity(fleet: Fleet, now: float, names: Mapping[str
                     in_turn=agent.status(now).is_mid_turn,
                     at_rest=at_rest and not command,
                     command=command,
+                    is_setting_up=agent.is_setting_up,
                     pid=agent.session.pid if agent.session else 0,
                     turn=mark_present(fleet, agent, now) if agent.id in fleet.turns else None,
                 )

@@ -68,7 +68,7 @@ _IN_THE_LIST = {
     "review": "second opinion, reviewer, peer review, cross review, ask for a review, critique, audit",
     "finished_work": "done, completed, merged, summary, report, digest, recap, standup, morning, cost, spend",
     "mark": "select, multi select, select several, multiple, bulk, batch, tag, tick",
-    "rename": "rename window, name, title, label, note, annotate, alias",
+    "rename": "rename window, change name, name, title, label, note, annotate, alias",
     "pin": "favorite, favourite, star, bookmark, sticky, unpin",
     "compose": "send message, send mail, message, write mail, compose, dm",
     "broadcast": "broadcast, send to all, message all, tell everyone, announce",
@@ -91,7 +91,8 @@ _WORDS = {
         "change_theme": "colors, colours, dark mode, light mode, appearance",
         "open_settings": (
             "config, configuration, preferences, options, rebind, remap, keymap, keybindings, "
-            "sound, bell, desktop notifications, quiet hours, do not disturb, mouse, concurrency, parallel limit"
+            "sound, bell, mute all, mute, notifications off, desktop notifications, quiet hours, "
+            "do not disturb, mouse, concurrency, parallel limit"
         ),
         "quit": "detach, exit, leave, close, disconnect, background, daemon",
     },

@@ -194,7 +194,8 @@ _ACTIONS = (
         "end",
         ("x",),
         "end",
-        "End or remove this agent or all marked ones. Asks first. A task that waits for you is rejected instead.",
+        "End or remove this agent or all marked ones, or discard a worktree. Asks first. "
+        "A task that waits for you is rejected instead.",
         writes=True,
     ),
     UserAction(
@@ -739,9 +740,9 @@ _ACTIONS = (
     ),
     UserAction(KeyContext.PLAN, "confirm_alternative", ("A",), "", "Make it one task, or decline a proposed list."),
     UserAction(KeyContext.PLAN, "settle", ("s",), "fix", "Fix the warning that is shown."),
-    UserAction(KeyContext.PLAN, "text", ("t",), "text", "Show the agent's whole text."),
+    UserAction(KeyContext.PLAN, "text", ("t",), "full text", "Show the whole text that its agent gets."),
     UserAction(KeyContext.PLAN, "leave_out", ("l",), "leave out", "Leave it out, or put it back."),
-    UserAction(KeyContext.PLAN, "agent", ("a",), "agent", "Give this task to another agent."),
+    UserAction(KeyContext.PLAN, "agent", ("a",), "its agent", "Give this task to another agent."),
     UserAction(KeyContext.PLAN, "share", ("b",), "both agents", "Share the list with a second agent, or stop that."),
     UserAction(KeyContext.PLAN, "run", ("r",), "run order", "Run side by side, in order or by phase."),
     UserAction(

@@ -35,8 +35,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.screens.dialogs.spawn_form import StartAgentForm
     from sot_tui.screens.machines.status import MachineOutage
+    from sot_tui.screens.start_form.form import StartAgentForm
 
 SharedScreen = Literal["lock_recovery", "drafts", "new_message", "broadcast"]
 """The screens that are opened by name, through `MachineState.open`. Their own base classes open them, and could not

@@ -13,7 +13,7 @@ from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateFolderForResume, FolderSuggestions, ReadConversationPage
 from sot_tui.screens.dialogs import set_up
-from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+from sot_tui.screens.start_form.form import StartAgentForm
 from tests.history.screens.conversation.logs import answer, append, turns
 from tests.machines.test_one_list import dashboard
 from tests.notify import ntfy

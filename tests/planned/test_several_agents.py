@@ -14,7 +14,7 @@ from sot_tui.engine.planned import agent_choice
 from sot_tui.engine.planned.scheduler import TaskScheduler
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.lifecycle.holds import ListHolds
-from sot_tui.fleet.planned.agents import TaskAgent
+from sot_tui.fleet.planned.agents import TaskAgent, describe_agents
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.task_list import ListLine, ListReport, TaskList
 from sot_tui.fleet.planned.warnings.agents import MODE
@@ -160,3 +160,9 @@ async def test_plan_names_no_wait_for_a_place_and_settles_a_dependency_by_runnin
         await opened.pilot.press("s")
         await opened.until(lambda: "after 1" in opened.screen_text())
         assert "depends on other work" not in opened.screen_text()
+
+
+def test_plan_names_each_agents_model_and_no_other_argument():
+    codex = TaskAgent("codex", arguments=("-c", "hide=1", "-c", "model=mini"))
+    claude = TaskAgent("claude", arguments=("--model", "opus", "--permission-mode", "plan"))
+    assert describe_agents([codex, claude], "") == "Codex -c model=mini; Claude Code --model opus where marked"

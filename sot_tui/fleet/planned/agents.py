@@ -88,11 +88,20 @@ def name_agents_of_task(task: PlannedTask) -> str:
     return " or ".join(name_agent(key) for key in (task.agent, task.other_agent) if key)
 
 
+def _name_with_model(agent: TaskAgent) -> str:
+    """Include the option that sets its model, because that may be remembered from an earlier start."""
+    definition = catalog.get_agent_definition(agent.key)
+    given = arguments.parse_arguments(definition, agent.arguments)
+    models = (option for option in given if option.matches_any_option(definition.options.model or "--model"))
+    return " ".join([name_agent(agent.key), *(word for option in models for word in option.words)])
+
+
 def describe_agents(agents: Sequence[TaskAgent], shared_with: str) -> str:
     """Name everyone who may get the project's code. The list's own agent is the first."""
-    own, *others = (agent.key for agent in agents)
-    text = name_agent(own)
+    names = {agent.key: _name_with_model(agent) for agent in agents}
+    own, *others = names
+    text = names[own]
     if shared_with:
-        text += f" or {name_agent(shared_with)}, whichever is not at its limit"
-    single = [name_agent(key) for key in others if key != shared_with]
+        text += f" or {names.get(shared_with) or name_agent(shared_with)}, whichever is not at its limit"
+    single = [names[key] for key in others if key != shared_with]
     return f"{text}; {' and '.join(single)} where marked" if single else text

@@ -38,7 +38,9 @@ class DashboardPalette(CommandPalette):
 
     def __init__(self, machine_state: MachineState) -> None:
         super().__init__(
-            [ActionAndAgentProvider], placeholder="Say what you want to do, or name an agent …", id="--command-palette"
+            [ActionAndAgentProvider],
+            placeholder="Find an action in your own words, or an agent …",
+            id="--command-palette",
         )
         self._top = TopBar(machine_state, lambda: False)
 

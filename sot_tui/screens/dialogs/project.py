@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 _FIELDS = {
-    "copy": ("Copy", "Ignored files, such as .env"),
+    "copy": ("Copy", "None. Name ignored files, such as .env"),
     "setup": ("Set-up", "Installs the dependencies"),
     "check": ("Check", "Runs the tests"),
     "teardown": ("Teardown", "Optional; runs before removal"),

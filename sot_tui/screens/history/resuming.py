@@ -17,8 +17,8 @@ from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog, Dangerous
-from sot_tui.screens.dialogs.spawn_form import TOO_OLD_TO_SHARE
-from sot_tui.screens.dialogs.spawn_start import start_with_free_worktree_name
+from sot_tui.screens.start_form.form import TOO_OLD_TO_SHARE
+from sot_tui.screens.start_form.starter import start_with_free_worktree_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -247,6 +247,8 @@ class ActionAvailability:
             return self._answerer.explain_why_cannot_answer(line)
         if name == "allow_all":
             return "" if len(list_identical_requests(fleet, agent)) > 1 else "No other task asks for the same command"
+        if name == "merge" and agent.is_setting_up:
+            return f"{line.caption} is still being set up, so it has nothing to merge"
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
         if name == "reply":

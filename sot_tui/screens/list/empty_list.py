@@ -45,7 +45,7 @@ def _explain_how_to_begin(task_file: str | None) -> Content:
     return show.fill_markup_template(
         _HOW_TO_BEGIN,
         new=key_label_for("new_agent"),
-        list=f"type {task_file}, or paste your tasks" if task_file else "paste your tasks, one on each line",
+        list=f"type {task_file}, or paste your tasks" if task_file else "paste your tasks as a Markdown list",
         review=key_label_for("changes"),
         shell=key_label_for("shell"),
         merge=key_label_for("merge"),

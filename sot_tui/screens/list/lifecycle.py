@@ -12,9 +12,9 @@ from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.values import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
-from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController, TerminalLeaveDestination
+from sot_tui.screens.start_form.dialog import StartAgentDialog
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,7 +10,7 @@ from textual.containers import Vertical
 from sot_tui.base.paths import split_worktree_path
 from sot_tui.fleet import labels
 from sot_tui.fleet.roster import get_roster
-from sot_tui.screens.dialogs.spawn_suggestions import paint_suggestion
+from sot_tui.screens.start_form.suggestions import paint_suggestion
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.suggestions import Autocomplete

@@ -9,6 +9,7 @@ import os
 import time
 from functools import partial
 
+from sot_tui.agents.occupant import name_working_agent
 from sot_tui.base import processes
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -82,7 +83,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
             uncommitted_files=files.names,
             uncommitted_fingerprint=files.fingerprint,
             uncommitted_verb=files.verb,
-            working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
+            working_agent=name_working_agent(present),
             rows=tuple(occupant for occupant in present if occupant.row),
         )
         if plan.is_main_checkout:

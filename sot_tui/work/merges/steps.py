@@ -5,6 +5,7 @@ Only the commit that the user was shown is merged, and clean-up removes only wha
 
 from __future__ import annotations
 
+from sot_tui.agents.occupant import name_working_agent
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, project, remove_worktree
@@ -84,7 +85,7 @@ def _replan(context: MergeContext, shown: MergePlan, tip: str, onto: str, replac
         upstream=shown.upstream,
         uncommitted_files=shown.uncommitted_files,
         uncommitted_fingerprint=shown.uncommitted_fingerprint,
-        working_agent=next((occupant.name for occupant in present if occupant.in_turn), ""),
+        working_agent=name_working_agent(present),
         rows=shown.rows,
         consent=shown.consent,
         unchosen_files=shown.unchosen_files,

@@ -10,8 +10,8 @@ from sot_tui.keys.keymap import Keymap
 from sot_tui.screens import actions
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.help import HelpScreen
-from sot_tui.screens.dialogs.spawn import StartAgentDialog
 from sot_tui.screens.live_settings import LiveSettings
+from sot_tui.screens.start_form.dialog import StartAgentDialog
 from tests.support.screens.real_engine import joined_dashboard
 
 

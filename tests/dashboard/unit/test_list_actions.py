@@ -2,10 +2,12 @@
 
 import pytest
 
-from sot_tui.agents.report import REPORT, StatusReport
+from sot_tui.agents.occupant import name_working_agent
+from sot_tui.agents.report import IDLE, REPORT, SETTING_UP, StatusReport
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine import client as commands
 from sot_tui.engine.client import CommandOutcome
+from sot_tui.fleet.occupants import list_agent_folders_and_activity
 from sot_tui.fleet.values import PendingAgentRequest
 from sot_tui.screens.dialogs.hand_over import Target
 from sot_tui.screens.list import accepted, lifecycle, limits
@@ -163,3 +165,10 @@ async def test_accepting_keeps_the_accepted_work_of_a_machine_that_is_not_listed
     window.selection.toggle_mark()
     window.state.dashboard.add_machine("atlas", tasks("cart"))
     assert len(accepted.list_accepted(window.state.dashboard)) == 2
+
+
+async def test_files_of_a_running_set_up_are_not_offered_for_a_merge():
+    window = Window({"api": "o"})
+    change_row(window.scene, "api", report=StatusReport(IDLE, kind=SETTING_UP))
+    assert "still being set up" in window.availability._why_agent_action_unavailable("merge", window.entry("api"))
+    assert name_working_agent(list_agent_folders_and_activity(window.scene.fleet, NOW, {})) == "@api-box"

@@ -18,8 +18,10 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.command_types.terminals import released_texts
 from sot_tui.fleet.planned.values import PROMPT_CHARS
-from sot_tui.screens.dialogs import project, spawn, spawn_start, spawn_suggestions
-from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, FormError, StartAgentForm
+from sot_tui.screens.dialogs import project
+from sot_tui.screens.start_form import dialog as form_dialog, starter, suggestions as form_suggestions
+from sot_tui.screens.start_form.dialog import StartAgentDialog
+from sot_tui.screens.start_form.form import HERE, WORKTREE, FormError, StartAgentForm
 from sot_tui.screens.window_state import DashboardState
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.answers.request_scene import returning
@@ -66,9 +68,9 @@ def test_worktree_is_proposed_for_a_folder_in_use_if_git_allows():
 
 
 def test_suggestions_from_another_machine_are_inert_and_use_none_of_our_variables():
-    assert all(span[0].isprintable() for span in spawn_suggestions.paint_suggestion("a\x1b[2J", 40, False))
+    assert all(span[0].isprintable() for span in form_suggestions.paint_suggestion("a\x1b[2J", 40, False))
     atlas = DashboardState(Scene({})).add_machine("atlas", Scene({}))
-    assert not spawn_suggestions.get_known_env_vars_of_machine(atlas)
+    assert not form_suggestions.get_known_env_vars_of_machine(atlas)
 
 
 def create_screen(question=None):
@@ -83,7 +85,7 @@ def create_screen(question=None):
 @pytest.fixture
 def _without_dialogs(monkeypatch):
     monkeypatch.setattr(project, "ProjectDialog", lambda *_: None)
-    monkeypatch.setattr(spawn_start, "ChoiceDialog", lambda *_, **__: None)
+    monkeypatch.setattr(starter, "ChoiceDialog", lambda *_, **__: None)
 
 
 @pytest.mark.usefixtures("_without_dialogs")
@@ -104,7 +106,7 @@ async def submit(form, result=FAILED, question=None):
         folders=SHOP, find_agent_working_in_folder=str, suggest_branch_name=lambda _: f"fix-{next(names)}"
     )
     request = CreateRow("", "/src/shop", "claude", task=form.task, worktree="fix")
-    outcome = await spawn_start.AgentStarter(screen, form, suggestions).start_or_plan(request)
+    outcome = await starter.AgentStarter(screen, form, suggestions).start_or_plan(request)
     return FormError if isinstance(outcome, FormError) else outcome, len(scene.commands_of_type(CreateRow))
 
 
@@ -118,7 +120,7 @@ async def test_nothing_starts_if_the_task_is_too_long_or_a_question_is_cancelled
 async def test_retry_of_a_failed_start_makes_no_second_agent_worktree_or_branch_name():
     assert await submit(StartAgentForm(), StartRowResult(succeeded=False, message="lost", code=REPLY_LOST)) == ("", 1)
     assert await submit(StartAgentForm(branch="fix"), NAME_TAKEN) == (FormError, 1)
-    assert await submit(StartAgentForm(), NAME_TAKEN) == (FormError, spawn_start._MAX_TRIES)
+    assert await submit(StartAgentForm(), NAME_TAKEN) == (FormError, starter._MAX_TRIES)
     form = StartAgentForm(where=WORKTREE)
     await submit(form, StartRowResult(succeeded=False, message="failed", worktree="/src/shop-wt-fix"))
     assert (form.folder, form.where) == ("/src/shop-wt-fix", "")
@@ -126,7 +128,7 @@ async def test_retry_of_a_failed_start_makes_no_second_agent_worktree_or_branch_
 
 async def open_form(one, folders):
     one.engine.answers[ListFolders] = folders
-    await one.app.push_screen(dialog := spawn.StartAgentDialog(one.app.machine_state, "/src/shop", (80, 24)))
+    await one.app.push_screen(dialog := StartAgentDialog(one.app.machine_state, "/src/shop", (80, 24)))
     await one.pilot.pause()
     return dialog
 
@@ -199,8 +201,8 @@ async def test_form_starts_nothing_if_it_cannot_do_what_it_shows_and_outside_tex
         await one.pilot.pause()
         assert not one.engine.commands_of_type(CreateRow)
 
-        monkeypatch.setattr(spawn, "PROMPT_CHARS", 2)
-        monkeypatch.setattr(spawn, "_LIST_CHARS", 8)
+        monkeypatch.setattr(form_dialog, "PROMPT_CHARS", 2)
+        monkeypatch.setattr(form_dialog, "_LIST_CHARS", 8)
         await task.paste("a list that is too long")
         assert task.text == ""
         await task.paste("a\x1bb\rc")

@@ -4,7 +4,7 @@ import pytest
 
 from sot_tui.engine.client import FolderSuggestions
 from sot_tui.engine.terminals import new_row
-from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+from sot_tui.screens.start_form.form import StartAgentForm
 
 
 @pytest.mark.parametrize(

@@ -28,10 +28,10 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.help import HelpScreen
-from sot_tui.screens.dialogs.spawn import StartAgentDialog
-from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
+from sot_tui.screens.start_form.dialog import StartAgentDialog
+from sot_tui.screens.start_form.form import StartAgentForm
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup
 from sot_tui.work import new_worktree

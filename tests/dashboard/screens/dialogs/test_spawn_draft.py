@@ -3,8 +3,8 @@
 import pytest
 
 from sot_tui.engine.client import CreateRow, LoadDrafts, StartRowResult
-from sot_tui.screens.dialogs.spawn_draft import format_form, parse_form
-from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+from sot_tui.screens.start_form.draft import format_form, parse_form
+from sot_tui.screens.start_form.form import StartAgentForm
 from tests.answers.request_scene import returning
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press
@@ -45,7 +45,7 @@ async def test_form_comes_back_in_the_next_window_until_its_draft_is_deleted(com
 @pytest.mark.parametrize("is_planned", [False, True])
 async def test_started_or_planned_form_leaves_no_draft(is_planned, monkeypatch):
     if is_planned:
-        monkeypatch.setattr("sot_tui.screens.dialogs.spawn_start.plan_from_form", returning("task:1"))
+        monkeypatch.setattr("sot_tui.screens.start_form.starter.plan_from_form", returning("task:1"))
     async with open_scene({"a": "o"}) as opened:
         opened.engine.answers[CreateRow] = StartRowResult(succeeded=True, message="", row="a")
         await press(opened, "n", *"hi", "escape", "n", "ctrl+s")

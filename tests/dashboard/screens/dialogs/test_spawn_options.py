@@ -18,7 +18,7 @@ from sot_tui.engine.client import (
     TaskPlan,
 )
 from sot_tui.engine.planned.usual_way import wants_sandbox
-from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, StartAgentForm
+from sot_tui.screens.start_form.form import HERE, WORKTREE, StartAgentForm
 from tests.support.screens.scenes import open_scene, press
 
 IN_GIT = FolderSuggestions(project="/src/a", in_git=True, can_share=True)

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.engine.client import CreateRow, StartRowResult
 from sot_tui.screens.app import SotApp
-from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+from sot_tui.screens.start_form.form import StartAgentForm
 from sot_tui.screens.terminals import live
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.pictures import EXTREMES, Size, assert_snapshot, open_fleet

@@ -57,7 +57,7 @@ async def test_reason_why_a_screen_cannot_be_fetched_is_escaped(remote):
     assert (await remote.view()).error.isprintable()
     remote.agent.workspace_id = ""
     assert "nothing to show" in (await remote.view()).error
-    assert "not in the registry" in (await remote.view("gone")).error
+    assert "not in the address book" in (await remote.view("gone")).error
 
 
 async def test_huge_screen_is_truncated(remote):

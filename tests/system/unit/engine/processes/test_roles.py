@@ -128,7 +128,7 @@ async def test_window_sends_no_prompt_if_an_agent_runs_it_or_its_engine_is_gone(
         monkeypatch.setattr(user_check, "explain_why_caller_is_not_user", lambda *_: "")
         window._set_transport(None)
         window._finished = True
-        assert "no engine" in (await window._send_command(SendPrompt("api", "go on"))).message
+        assert "no background service" in (await window._send_command(SendPrompt("api", "go on"))).message
     finally:
         await window.close()
     assert not engine.commands

@@ -17,13 +17,13 @@ from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet.planned.agents import name_mode
 from sot_tui.screens import show
-from sot_tui.screens.dialogs import spawn_summary
-from sot_tui.screens.dialogs.spawn_form import HERE, WORKTREE, StartAgentForm
-from sot_tui.screens.dialogs.spawn_more import MoreOptionsLine
-from sot_tui.screens.dialogs.spawn_suggestions import LIST_OF_FIELD, StartFormSuggestions, paint_suggestion
 from sot_tui.screens.planned.defaults import DEFAULT_TRIES
 from sot_tui.screens.planned.plan_text import describe_tries
 from sot_tui.screens.planned.when_field import WhenField
+from sot_tui.screens.start_form import summary
+from sot_tui.screens.start_form.form import HERE, WORKTREE, StartAgentForm
+from sot_tui.screens.start_form.more_options import MoreOptionsLine
+from sot_tui.screens.start_form.suggestions import LIST_OF_FIELD, StartFormSuggestions, paint_suggestion
 from sot_tui.screens.widgets.field import TextField, build_form_row
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.radio_choice import RadioGroup, RadioOption
@@ -203,6 +203,8 @@ class StartFormFields:
                 error = ""
             self.suggestions.load_folders_in_background(value)
         elif name != "arguments":
+            if value != getattr(form, name):
+                error = ""  # it may be about the text that was just corrected
             setattr(form, name, value)
         # Only arguments that differ from the proposed ones count as typed, and are then kept for this agent.
         elif value != self._shown_arguments:
@@ -365,18 +367,18 @@ class StartFormFields:
         place = ""
         if self._is_location_known:
             default_base = self.texts["base"].placeholder
-            place = spawn_summary.describe_place(form, default_base, shares_folder=self.suggestions.shares_folder)
+            place = summary.describe_place(form, default_base, shares_folder=self.suggestions.shares_folder)
         if len(self._machines) > 1:
             place += f" on {form.machine or 'this machine'}"
-        program = f"{who} {spawn_summary.describe_program_options(form, folders)}"
-        return spawn_summary.join_parts((program, place, *spawn_summary.list_task_options(form, folders)))
+        program = f"{who} {summary.describe_program_options(form, folders)}"
+        return summary.join_parts((program, place, *summary.list_task_options(form, folders)))
 
     def show_folded_values(self) -> None:
         form = self._form
         folders = self.suggestions.folders
         parts = (
-            spawn_summary.describe_base(form, self.texts["base"].placeholder),
-            spawn_summary.describe_program_options(form, folders),
-            *spawn_summary.list_task_options(form, folders),
+            summary.describe_base(form, self.texts["base"].placeholder),
+            summary.describe_program_options(form, folders),
+            *summary.list_task_options(form, folders),
         )
-        self._more.show_values(spawn_summary.join_parts(parts))
+        self._more.show_values(summary.join_parts(parts))

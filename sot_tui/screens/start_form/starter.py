@@ -14,23 +14,23 @@ from sot_tui.fleet.planned.task_list import ListedTask, begins_with_command, quo
 from sot_tui.fleet.planned.values import PROMPT_CHARS, parse_tries
 from sot_tui.screens.dialogs.confirm import ChoiceDialog
 from sot_tui.screens.dialogs.project import ask_if_due
-from sot_tui.screens.dialogs.spawn_draft import reset_form
-from sot_tui.screens.dialogs.spawn_form import (
+from sot_tui.screens.planned.from_form import plan_from_form
+from sot_tui.screens.planned.plan_dialog import Unplanned
+from sot_tui.screens.start_form.draft import reset_form
+from sot_tui.screens.start_form.form import (
     FOLDER_IN_USE_CODES,
     HERE,
     FormError,
     StartAgentForm,
     explain_start_failure,
 )
-from sot_tui.screens.planned.from_form import plan_from_form
-from sot_tui.screens.planned.plan_dialog import Unplanned
 from sot_tui.screens.text_box.recall import remember_prompt
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from sot_tui.screens.base_screen import Dialog
-    from sot_tui.screens.dialogs.spawn_suggestions import StartFormSuggestions
+    from sot_tui.screens.start_form.suggestions import StartFormSuggestions
     from sot_tui.screens.window_state import MachineState
 
 _MAX_TRIES = 20

@@ -10,8 +10,8 @@ import json
 from typing import TYPE_CHECKING
 
 from sot_tui.base import json_values
-from sot_tui.screens.dialogs.spawn_form import StartAgentForm
 from sot_tui.screens.mail.drafts import FIELD_PREFIX, Draft
+from sot_tui.screens.start_form.form import StartAgentForm
 from sot_tui.screens.text_box.field_draft import FieldDraft
 
 if TYPE_CHECKING:

@@ -19,7 +19,7 @@ from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBran
 from sot_tui.fleet.terminals import describe_how_program_ended
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING, Dialog
-from sot_tui.screens.dialogs.spawn_form import REMOTE_HOME, WORKTREE, StartAgentForm, to_absolute_path
+from sot_tui.screens.start_form.form import REMOTE_HOME, WORKTREE, StartAgentForm, to_absolute_path
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan
 from sot_tui.screens.widgets.suggestions import Autocomplete

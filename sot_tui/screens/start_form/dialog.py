@@ -22,12 +22,12 @@ from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.base_screen import OPENING, Dialog
-from sot_tui.screens.dialogs.spawn_draft import StartFormDraft
-from sot_tui.screens.dialogs.spawn_fields import StartFormFields
-from sot_tui.screens.dialogs.spawn_form import WORKTREE, FormError
-from sot_tui.screens.dialogs.spawn_start import AgentStarter
-from sot_tui.screens.dialogs.spawn_suggestions import LIST_OF_FIELD, get_known_env_vars_of_machine
 from sot_tui.screens.internals.widgets import paste_text
+from sot_tui.screens.start_form.draft import StartFormDraft
+from sot_tui.screens.start_form.fields import StartFormFields
+from sot_tui.screens.start_form.form import WORKTREE, FormError
+from sot_tui.screens.start_form.starter import AgentStarter
+from sot_tui.screens.start_form.suggestions import LIST_OF_FIELD, get_known_env_vars_of_machine
 from sot_tui.screens.text_box.attaching import Destination
 from sot_tui.screens.text_box.prompt_field import PromptField
 from sot_tui.screens.widgets.lines import LineList
@@ -128,7 +128,7 @@ class StartAgentDialog(Dialog[str]):
         if action.name != "complete":
             return action.label
         if not self.has_class("-open"):
-            return "change these"
+            return "agent and place"
         return action.label if self._fields.get_field_name(self.focused) in LIST_OF_FIELD else "next"
 
     def should_show_key_hint(self, name: str) -> bool:

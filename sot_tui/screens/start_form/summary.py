@@ -8,13 +8,13 @@ from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet.planned.agents import name_mode
 from sot_tui.fleet.planned.task_list import may_be_list
-from sot_tui.screens.dialogs.spawn_form import EXAMINED_CHARS, WORKTREE
+from sot_tui.screens.start_form.form import EXAMINED_CHARS, WORKTREE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.engine.client import FolderSuggestions
-    from sot_tui.screens.dialogs.spawn_form import StartAgentForm
+    from sot_tui.screens.start_form.form import StartAgentForm
 
 
 def join_parts(parts: Iterable[str]) -> str:

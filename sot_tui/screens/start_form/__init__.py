@@ -1,0 +1,1 @@
+"""The form that starts an agent, a shell or a command."""
