@@ -241,7 +241,6 @@ class ActionAvailability:
     def _why_agent_action_unavailable(self, name: str, line: AgentListEntry) -> str:
         """Check an action that needs a selected entry but no terminal."""
         fleet = self._selection.selected_agent_machine_state.fleet
-        now = self._selection.selected_agent_machine_state.now()
         agent = line.agent
         if name == "answer":
             return self._answerer.explain_why_cannot_answer(line)
@@ -255,15 +254,20 @@ class ActionAvailability:
             return explain_why_cannot_write_to(line)
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.caption} has no finished work to mark as seen"
-        if name == "snooze" and agent.status(now).has_usage_limit_reset(now):
-            return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
-        if name == "snooze" and not get_attention_item_ignoring_snooze(fleet, agent, now):
-            return (
-                f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
-            )
+        if name == "snooze":
+            return self._why_cannot_be_snoozed(line)
         if name in {"shell", "changes", "feedback", "review"} and not (agent.is_local and (agent.root or agent.row)):
             return f"{line.caption} has no folder on this machine"
         return self._why_address_cannot_be_copied(line) if name == "copy" else ""
+
+    def _why_cannot_be_snoozed(self, line: AgentListEntry) -> str:
+        machine = self._selection.selected_agent_machine_state
+        now = machine.now()
+        if line.agent.status(now).has_usage_limit_reset(now):
+            return f"Its limit has reset. Press {key_label_for('continue_agents')} to continue"
+        if get_attention_item_ignoring_snooze(machine.fleet, line.agent, now):
+            return ""
+        return f"Press {key_label_for('mark_seen')} to mark it as seen" if line.why else "There is nothing to snooze"
 
     def _why_address_cannot_be_copied(self, line: AgentListEntry) -> str:
         if not line.agent.is_registered:
