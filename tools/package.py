@@ -24,12 +24,10 @@ if IS_SUPPORTED_PYTHON:
     from sot_tui.manual import completion, man
 
 _INSTALLATION = """
-Install it and open the dashboard:
+It needs Python 3.11 or newer on Linux or macOS. Install it and open the dashboard:
 
     pipx install sot-tui    # or: uv tool install sot-tui
     sot-tui                 # in your project
-
-It needs Python 3.11 or newer on Linux or macOS.
 """
 _DOCUMENTATION = "## Documentation\n\nRun `sot-tui man`. The pages in `docs/` come with the source distribution.\n"
 
@@ -58,11 +56,13 @@ def build_package_description(readme: str, picture: str) -> str:
     An index shows no file of the package, so the first picture is replaced by one in text. The other pictures, the
     links and the table of pages are left out.
     """
-    introduction, _, rest = readme.partition("<picture>")
+    head, _, rest = readme.partition("<picture>")
+    introduction, first_steps = re.split(r"(?m)(?:^    .*\n)+", head)  # between them stands how to install a clone
     sections = rest[rest.index("\n## ") : rest.index("## Documentation")]
     sections = re.sub(r"(?s)<picture>.*?</picture>\n*", "", sections)
     sections = re.sub(r"(?m)^`make demo`.*\n+", "", sections)
-    page = f"{introduction}```text\n{picture.rstrip()}\n```\n{_INSTALLATION}{sections}{_DOCUMENTATION}"
+    opening = f"{introduction}```text\n{picture.rstrip()}\n```\n{_INSTALLATION}{first_steps.rstrip()}\n"
+    page = f"{opening}{sections}{_DOCUMENTATION}"
     return re.sub(r"\[([^]]+)\]\((?!https?:)[^)]+\)", r"\1", page)
 
 

@@ -148,7 +148,7 @@ def test_plan_shows_what_runs_what_is_replaced_and_what_is_left_out():
     assert "token" not in details["Pushes"]
     assert wording.format_pull_request_button_label(plan) == "Force push and open"
     kept = dict(wording.list_pull_request_plan_details(MERGE._replace(removal=local_plan(keep_reason="in use"))))
-    assert ("Removes" in kept, kept["Not removed"]) == (False, "in use")
+    assert ("Removes" in kept, kept["Why kept"]) == (False, "in use")
 
 
 def test_preview_is_harmless_and_complete_or_refused():

@@ -11,7 +11,7 @@ from sot_tui.fleet.queries.branch_titles import add_titles_to_branches, collect_
 from sot_tui.verbs.shared.console import write_stdout
 from sot_tui.work.merges import order, passed_trees, wording
 from sot_tui.work.merges.plan import PULL_REQUEST
-from sot_tui.work.merges.wording import FactRole
+from sot_tui.work.merges.wording import WHY_KEPT, FactRole
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
@@ -174,5 +174,5 @@ def _list_exceptions(merges: Sequence[PlannedMerge]) -> list[tuple[str, str]]:
         is_true_of_all = len(branches) == len(merges) > 1
         subject = "" if is_true_of_all else f"{join_names_with_limit(branches, 3)}: "
         # In a task's own plan, the reason stands below the line that says what is kept.
-        lines.append(("Keeps" if label == "Reason" else label, subject + text))
+        lines.append(("Keeps" if label == WHY_KEPT else label, subject + text))
     return lines

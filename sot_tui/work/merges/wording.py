@@ -26,6 +26,9 @@ NO_IDENTITY = "Git does not know who you are. Set user.name and user.email with 
 _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
 _MERGE_VERB = ("Merge", "Merged", "into")
 
+WHY_KEPT = "Why kept"
+"""The label of the reason for which a worktree stays after its merge."""
+
 
 class FactRole(Enum):
     """How the merge dialog treats a line of a plan."""
@@ -308,7 +311,7 @@ def list_plan_facts(plan: MergePlan, options: MergeOptions) -> list[PlanFact]:
     else:
         details += [
             PlanFact("Keeps", branch_and_folder, FactRole.ROUTINE),
-            PlanFact("Not removed", plan.get_reason_to_keep_worktree(options) if options.clean else ""),
+            PlanFact(WHY_KEPT, plan.get_reason_to_keep_worktree(options) if options.clean else ""),
         ]
     is_replayed = plan.replays_commits(options) and (plan.commits_behind_target or plan.commits.has_borrowed)
     rewrites = plan.choose_method(options) == SQUASH or is_replayed

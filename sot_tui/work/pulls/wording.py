@@ -6,6 +6,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
 from sot_tui.pulls import status_text
 from sot_tui.work.branches.landed import SQUASHED_REFS
+from sot_tui.work.merges.wording import WHY_KEPT
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
 from sot_tui.work.pulls.push import hide_credentials
 
@@ -119,7 +120,7 @@ def _list_cleanup_summary_fields(plan: PullRequestPlan, *, clean: bool) -> list[
         return []
     branch_and_folder = f"Branch {removal.source.branch} and {removal.source.path}"
     if removal.keep_reason or not clean:
-        return [("Keeps", branch_and_folder), ("Not removed", removal.keep_reason if clean else "")]
+        return [("Keeps", branch_and_folder), (WHY_KEPT, removal.keep_reason if clean else "")]
     return [
         ("Teardown", removal.settings.teardown),
         ("Ends", ", ".join(occupant.name for occupant in removal.rows)),

@@ -57,4 +57,4 @@ def test_passed_trial_still_counts_and_the_one_that_was_cut_off_is_removed(tried
     until(lambda: not git(tried.project, "branch", "--list", "wt/trial-*"))
     plan = {"root": str(tried.project), "tasks": [{"text": "Seeds"}], "preview": True}
     assert not find_trial_warning(tried.run_engine_command("plan_tasks", **plan, mode="edits and check"))
-    assert find_trial_warning(tried.run_engine_command("plan_tasks", **plan, mode="usual"))
+    assert find_trial_warning(tried.run_engine_command("plan_tasks", **plan, mode="auto"))

@@ -246,7 +246,7 @@ async def type_and_scroll(page):
     await page.compose("?")
     await page.wait_for_text("Keys in the list")
     await page.tap_button("Tab")
-    await page.wait_for_text("↑↓ scroll")
+    await page.until(lambda: page.row_of("Show all keys") < 0, "all keys are shown")
     start = await page.locate("Keys in the list")
     await page.touch({**start, "y": 250}, {**start, "y": 200}, {**start, "y": 60})
     await page.until(lambda: page.row_of("Keys in the list") < 0 <= page.row_of("Help"), "the swipe scrolls")

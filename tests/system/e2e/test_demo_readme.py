@@ -61,7 +61,7 @@ class Reader:
     def read_and_reply_to_mail(self):
         self.select("mobile", "Release main or next?")
         self.terminal.press("m")
-        self.see("conversations", "You are right", "Coupons now expire")
+        self.see("threads", "You are right", "Coupons now expire")
         self.terminal.click("You, Claude Code · Next release")
         self.see("to Claude Code · Next release", "Only next has the new map")
         # A question that has only just appeared takes no key.
@@ -72,7 +72,7 @@ class Reader:
         self.terminal.press(*"today", "C-s")
         self.see("Got it: today")
         self.leave("^s send")
-        self.leave("conversations")
+        self.leave("threads")
 
     def recover_the_dead_lock(self):
         def has_cleared_it():
