@@ -102,7 +102,9 @@ class ActionAndAgentProvider(Provider):
                     name += f"  {line.agent.mention}"
                 name = show.sanitize(name)
                 state = show.sanitize(wording.format_agent_state_and_summary(machine.fleet, line, machine.now()))
-                yield _PaletteEntry(name, partial(_go_to_agent, screen, key), state, Searchable(name, state))
+                # An agent's whole name outranks an action that has it only as a search word.
+                searchable = Searchable(name, state, (line.name, line.title))
+                yield _PaletteEntry(name, partial(_go_to_agent, screen, key), state, searchable)
 
     def _iter_hints(self) -> Iterator[_PaletteEntry]:
         """Yield what takes more than one action of this screen. Choosing one takes only the first step."""

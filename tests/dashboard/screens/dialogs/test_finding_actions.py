@@ -118,3 +118,8 @@ async def test_help_says_when_nothing_is_found_and_runs_a_found_key_on_a_click()
         await opened.until(lambda: "Show the event log" in opened.screen_text())
         await opened.pilot.click("#help-text", offset=(3, 0))
         await opened.until(lambda: isinstance(opened.app.screen, EventsScreen))
+
+
+async def test_agent_comes_before_an_action_that_has_its_name_as_a_search_word():
+    async with open_scene({"cleanup": "o"}) as opened:
+        await search_palette(opened, "cleanup", "cleanup")
