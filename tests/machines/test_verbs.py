@@ -108,7 +108,7 @@ def test_only_the_user_can_answer_a_remote_agent_from_here(atlas, claude, laptop
     assert log.count("answer_need for atlas") == 2
     claude.set_status("idle")
     until(lambda: "blocked" not in laptop("--on", "atlas", "list").stdout)
-    assert laptop("--on", "atlas", "wait", "api").stdout.startswith("api@atlas: done")
+    assert "@api@atlas: done" in laptop("--on", "atlas", "wait", "api").stdout
 
 
 def test_remote_machine_refuses_an_answer_if_its_ssh_session_runs_below_an_agent(atlas, claude, laptop):

@@ -181,12 +181,9 @@ class AgentWaiter:
         elif result.outcome == "answered":
             print_result(result.text)
         else:
-            message = ": ".join(filter(None, (self._get_name_to_report(), result.outcome, sanitize_line(result.text))))
+            message = ": ".join(filter(None, (f"@{self._handle}", result.outcome, sanitize_line(result.text))))
             print_result(message + (f" (question {question_id} is still open)" if question_id else ""))
         return EXIT_CODES[result.outcome]
-
-    def _get_name_to_report(self) -> str:
-        return f"@{self._handle}"
 
     def _get_handle_to_report(self) -> str | None:
         return self._handle
@@ -268,9 +265,6 @@ class RemoteAgentWaiter(AgentWaiter):
     def __init__(self, home: CommHome, agent: remote_agents.RemoteAgent) -> None:
         super().__init__(home, f"{agent.name}@{agent.session.machine.name}")
         self._agent = agent
-
-    def _get_name_to_report(self) -> str:
-        return self._handle  # NAME@MACHINE is not an address
 
     def _get_handle_to_report(self) -> str | None:
         return self._agent.handle or None

@@ -1,7 +1,10 @@
 """What 473d09c stored is all there: the work of decisions, numbered turns, allowed checks and trials."""
 
 import json
+import os
 
+from sot_tui.caller.start_defaults import read_start_defaults
+from sot_tui.comm.home import CommHome
 from tests.compat.packed_home import read_tasks, wait_for_fleet_field, wait_for_phases
 from tests.compat.release import run
 from tests.compat.release_473d09c import PHASES
@@ -56,5 +59,8 @@ def test_passed_trial_still_counts_and_the_one_that_was_cut_off_is_removed(tried
     tried.start()
     until(lambda: not git(tried.project, "branch", "--list", "wt/trial-*"))
     plan = {"root": str(tried.project), "tasks": [{"text": "Seeds"}], "preview": True}
+    # Tasks have run in this mode too, which alone would remove the warning. So look at the stored trial itself.
+    defaults = read_start_defaults(CommHome(str(tried.home / ".sot-comm")), os.environ, str(tried.project))
+    assert defaults.passed_trials == ("claude edits and check",)
     assert not find_trial_warning(tried.run_engine_command("plan_tasks", **plan, mode="edits and check"))
     assert find_trial_warning(tried.run_engine_command("plan_tasks", **plan, mode="auto"))

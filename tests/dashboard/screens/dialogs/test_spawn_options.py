@@ -132,3 +132,9 @@ async def test_worktree_named_after_an_existing_branch_says_that_it_lacks_its_wo
         await open_form(opened, IN_GIT, where=WORKTREE, branch="colleague", base=base)
         await opened.until(lambda: opened.app.screen.query_one("#spawn-base").placeholder == "main")
         assert ("To build on colleague" in opened.screen_text()) is warns
+
+
+async def test_agent_that_the_user_puts_beside_another_is_said_to_share_its_files():
+    async with open_scene({"a": "o"}) as opened:
+        await open_form(opened, IN_GIT, where=HERE)
+        await opened.until(lambda: "they work on the same files" in opened.widget_text("#spawn-result"))
