@@ -50,7 +50,7 @@ def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgen
     names = []
     errors = {}
     try:
-        names = sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
+        names = _list_definition_files(disk, folder)
     except FileNotFoundError:
         pass
     except OSError as error:
@@ -72,6 +72,19 @@ def load_agent_definitions(disk: Disk, environ: Mapping[str, str]) -> LoadedAgen
                 **{field: _collection_to_tuple(value) for field, value in fields.items()}
             )
     return LoadedAgentDefinitions(definitions, errors)
+
+
+def fingerprint_definition_files(disk: Disk, environ: Mapping[str, str]) -> object:
+    """Return a value that changes when the user adds, edits or removes a definition file."""
+    folder = catalog.custom_agents_folder(environ)
+    try:
+        return {name: disk.fingerprint(f"{folder}/{name}") for name in _list_definition_files(disk, folder)}
+    except OSError as error:
+        return error.errno
+
+
+def _list_definition_files(disk: Disk, folder: str) -> list[str]:
+    return sorted(name for name in disk.listdir(folder) if name.endswith(".toml") and not name.startswith("."))
 
 
 def _find_agent_file_error(disk: Disk, path: str, key: str, fields: dict[str, Any]) -> str:

@@ -49,6 +49,11 @@ class RowScreens:
             managed.typist = Typist(self, managed.row.id, managed.row.run)
         return managed.typist
 
+    def get_reported_revision(self, key: str) -> int:
+        """Return a screen's revision at the last check of its terminal's health, or 0. It grows with each change."""
+        managed = self._find(key)
+        return managed.status.revision if managed and managed.status else 0
+
     async def type_input(self, key: str, data: bytes, *, enter: bool) -> TerminalInputResult | TerminalRequestRefused:
         """Type bytes as the user does. With `enter`, press Enter once the screen has stopped changing.
 

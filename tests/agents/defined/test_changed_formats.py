@@ -100,28 +100,30 @@ def test_view_that_is_brief_or_may_be_the_users_is_not_reported():
     assert find_problem(["an editor", "an editor"], typed_secs_ago=300) is None
 
 
-def list_looks(output, state_at):
+def list_looks(outputs_by_second, state_at):
     """Poll a screen for five minutes. Return the seconds at which it was read."""
     check = screen_check.ScreenCheck(ROBIN)
     terminal = TerminalEmulator(60, 8)
-    terminal.feed(output.encode(), 0)
-    snapshot = TerminalSnapshot(terminal.snapshot(0), "ready", 0, synchronizing=False)
     looks = []
     for second in range(0, 300, 4):
+        if second in outputs_by_second:
+            terminal.feed(outputs_by_second[second].encode(), second)
+        snapshot = TerminalSnapshot(terminal.snapshot(second), "ready", 0, synchronizing=False)
         agent = make_agent("robin", state_at(second))
-        if check.is_due(agent, second):
+        if check.is_due(agent, snapshot.screen.revision):
             check.observe(agent, snapshot, second)
             looks.append(second)
     return looks
 
 
-def test_screen_that_proves_nothing_is_read_ever_more_rarely_until_the_state_changes():
-    assert list_looks("", lambda _: "idle") == [0, 4, 8, 16, 32, 64, 124, 184, 244]
-    assert list_looks("", lambda second: "working" if second < 280 else "idle")[-4:] == [280, 284, 288, 296]
+def test_screen_that_proves_nothing_is_read_again_only_when_it_or_the_state_has_changed():
+    assert list_looks({}, lambda _: "idle") == [0]
+    assert list_looks({}, lambda second: "working" if second < 280 else "idle") == [0, 280]
+    assert list_looks({0: "Thinking", 100: "..."}, lambda _: "working") == [0, 100]
 
 
 def test_doubted_screen_is_read_at_every_poll_until_it_is_reported():
-    assert list_looks("% ", lambda _: "idle")[:6] == [0, 4, 8, 12, 16, 32]
+    assert list_looks({0: "% "}, lambda _: "idle") == [0, 4, 8, 12, 16]
 
 
 def install(tmp_path, name, version):

@@ -27,8 +27,6 @@ if TYPE_CHECKING:
 
 PATIENCE_SECS = 15.0
 """How long a doubt must last before it is reported. A starting agent draws its screen in steps."""
-LONGEST_PAUSE_SECS = 60.0
-"""The most time between two looks at a screen that has proved nothing so far."""
 
 NO_BOX = "its input box is not found"
 NEVER_EMPTY = "its input box does not look empty, although you have typed nothing"
@@ -51,27 +49,21 @@ class ScreenCheck:
     _doubted_since: float | None = None
     _states: set[str] | None = None
     """The agent's states at the last look."""
-    _states_since: float = 0.0
-    _observed_at: float = 0.0
+    _revision: int = 0
+    """The screen's revision at the last look."""
 
-    def is_due(self, agent: AgentView, now: float) -> bool:
-        """Return whether to read the screen again. While the agent's state stays the same, the pauses double."""
+    def is_due(self, agent: AgentView, revision: int) -> bool:
+        """Return whether another look could tell more. `revision` is the last that the terminal has reported."""
         if self.is_understood:
             return False
         has_open_doubt = self._doubted_since is not None and self.problem is None
-        if has_open_doubt or _collect_states(agent) != self._states:
-            return True
-        pause = min(self._observed_at - self._states_since, LONGEST_PAUSE_SECS)
-        return abs(now - self._observed_at) >= pause  # the clock may have been set back
+        return has_open_doubt or _collect_states(agent) != self._states or revision > self._revision
 
     def observe(self, agent: AgentView, snapshot: TerminalSnapshot, now: float) -> None:
         if self.is_understood:
             return
-        self._observed_at = now
-        states = _collect_states(agent)
-        if states != self._states:
-            self._states = states
-            self._states_since = now
+        self._states = _collect_states(agent)
+        self._revision = snapshot.screen.revision
         style = input_boxes.get_input_box_style(self.definition, snapshot.signs.program)
         if style is None or snapshot.lag or snapshot.synchronizing:
             return

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import custom_agents
 from sot_tui.engine.features import add_service
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.row import TerminalRequestRefused
@@ -20,6 +21,10 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
 POLL_SECS = 4.0
+SETTLE_SECS = 25.0
+"""How long rounds go on after a change. A doubt about a screen or a log is reported only once it has lasted."""
+QUIET_POLL_SECS = 120.0
+"""The time between rounds while nothing changes. They notice what we do not follow, such as an upgraded agent."""
 
 
 class FormatWatcher:
@@ -31,16 +36,33 @@ class FormatWatcher:
         """By the terminal's id and the stamp of its run."""
         self._logged_runs: set[tuple[str, float]] = set()
         """The runs that have had a log. They may be without one for a while after `/clear`."""
+        self._inputs: object = None
+        self._changed_at = 0.0
+        self._last_round_at = 0.0
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         terminals = self._core.get(TerminalServices)
         await terminals.checked.wait()
         while True:
-            await terminals.apply_edited_definitions()
-            if terminals.rows is not None:
+            if terminals.rows is not None and await self._is_round_due(terminals.rows):
+                await terminals.apply_edited_definitions()
                 await self._publish_warnings(terminals.rows)
+                self._last_round_at = self._core.home.clock.monotonic()
             mark_healthy()
             await wait_for_next_poll(POLL_SECS)
+
+    async def _is_round_due(self, rows: RowManager) -> bool:
+        """Note whether anything that a round reads has changed, and return whether to make one now."""
+        core = self._core
+        files = await core.pool.run(custom_agents.fingerprint_definition_files, core.home.disk, core.environ)
+        doubted_rows = [row_id for (row_id, _), check in self._checks.items() if not check.is_understood]
+        revisions = [rows.screens.get_reported_revision(row_id) for row_id in doubted_rows]
+        inputs = (files, revisions, core.fleet.rows, core.fleet.sessions, core.fleet.turns)
+        now = core.home.clock.monotonic()
+        if inputs != self._inputs:
+            self._inputs = inputs
+            self._changed_at = now
+        return now - self._changed_at <= SETTLE_SECS or now - self._last_round_at >= QUIET_POLL_SECS
 
     async def _publish_warnings(self, rows: RowManager) -> None:
         core = self._core
@@ -83,7 +105,7 @@ class FormatWatcher:
         if run not in self._checks or self._checks[run].definition != definition:
             self._checks[run] = ScreenCheck(definition)
         check = self._checks[run]
-        if not check.is_due(agent, self._core.home.clock.now()):
+        if not check.is_due(agent, rows.screens.get_reported_revision(row.id)):
             return check.problem
         snapshot = await rows.screens.read_screen(row.id)
         if isinstance(snapshot, TerminalRequestRefused) or snapshot.phase != "ready":
