@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from functools import cached_property
 
 from sot_tui.agents import catalog
 from sot_tui.agents.report import ASKED, BLOCKED, DONE, IDLE, NO_REPORT, REPORT, SETTING_UP, StatusReport
@@ -187,7 +188,7 @@ class AgentView(_AgentParts):
     def repo(self) -> str:
         return os.path.basename(self.root) if self.is_bare_session else self.entry.repo
 
-    @property
+    @cached_property
     def work_folder(self) -> str:
         """The worktree or project that it switched to, or else its root.
 

@@ -24,7 +24,7 @@ from sot_tui.work.left_out_files import has_files_to_commit
 from sot_tui.work.timed_process import BackgroundGitRead, GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Callable, Collection, Iterator
 
 TIMEOUT_S = 20.0
 """The time limit for one `read_git_snapshot` call."""
@@ -41,6 +41,10 @@ _STATUS = {"A": "added", "D": "deleted", "R": "renamed", "?": "added"}
 _STATUS_ARGS = ("status", "--porcelain=2", "-z", "-uall", "--no-renames", "--ignore-submodules=none")
 _MODE_NOTES = {"160000": "submodule", "120000": "link"}
 _WATCHED_GIT_FILES = ("HEAD", "index", "logs/HEAD", "rebase-merge", "rebase-apply", "MERGE_HEAD", "reftable")
+
+
+def fingerprint_file(path: str) -> object:
+    return Disk().fingerprint(path)
 
 
 class GitSnapshot(NamedTuple):
@@ -81,9 +85,9 @@ class GitSnapshot(NamedTuple):
     has_files_to_commit: bool = False
     """Whether this is a main checkout with uncommitted files that the user has not left out."""
 
-    def is_outdated(self) -> bool:
+    def is_outdated(self, fingerprint: Callable[[str], object] = fingerprint_file) -> bool:
         """Return whether `.git` has changed since this snapshot, without running git."""
-        return any(fingerprint_file(path) != previous for path, previous in self.fingerprints)
+        return any(fingerprint(path) != previous for path, previous in self.fingerprints)
 
     @property
     def is_unreadable(self) -> bool:
@@ -432,7 +436,3 @@ def diff_trees(reader: GitReader, old: str, new: str, omitted: tuple[ChangedFile
         )
     files |= {file.path: file for file in omitted if file.note != "submodule" or file.path not in files}
     return tuple(sorted(files.values(), key=lambda file: os.path.split(file.path)))
-
-
-def fingerprint_file(path: str) -> object:
-    return Disk().fingerprint(path)

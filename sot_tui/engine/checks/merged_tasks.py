@@ -14,6 +14,7 @@ from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.roster import Roster
 
 MAX_TASKS = 100
 
@@ -25,6 +26,8 @@ class MergedTaskTracker:
         self._core = core
         self._listed: dict[str, MergedTask] = {}
         """What to keep of each checked agent, should it turn out to be merged when it goes."""
+        self._roster: Roster | None = None
+        """The roster from which `_listed` was made."""
         self._updating = asyncio.Lock()
 
     async def update(self) -> None:
@@ -33,7 +36,10 @@ class MergedTaskTracker:
         The check service calls this in each round. An undo calls it too, since it may come before the next round.
         """
         async with self._updating:
-            await self._publish_merged_tasks()
+            roster = get_roster(self._core.fleet)
+            if roster is not self._roster:
+                await self._publish_merged_tasks()
+                self._roster = roster
 
     async def _publish_merged_tasks(self) -> None:
         core = self._core

@@ -252,10 +252,13 @@ class CheckService:
             del self._store.requests[self._taken.pop()]
         await self._save_and_publish()
         self._has_confirmed.set()
+        has_retried = False
         for agent in agents:
             if agent.id in records and records[agent.id].check.will_retry:
                 await self._tries.advance(agent)
-        await self._save_and_publish()
+                has_retried = True
+        if has_retried:
+            await self._save_and_publish()
 
     async def _read_logs_of_ended_turns(self) -> None:
         """Read the logs of the agents whose checks are about to begin.

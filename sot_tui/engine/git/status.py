@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from functools import cache
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -331,7 +332,8 @@ class GitStatusService:
 
 
 def _list_folders_with_outdated_status(snapshots: dict[str, changes.GitSnapshot]) -> list[str]:
-    return [folder for folder, snapshot in snapshots.items() if snapshot.is_outdated()]
+    fingerprint = cache(changes.fingerprint_file)  # the worktrees of a project share most of their watched files
+    return [folder for folder, snapshot in snapshots.items() if snapshot.is_outdated(fingerprint)]
 
 
 async def _track_git_status(core: EngineCore, mark_healthy: Callable[[], None]) -> None:

@@ -8,9 +8,10 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX
 from sot_tui.fleet import labels
+from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
-from sot_tui.fleet.queries.branch_titles import get_branch, get_title, list_tasks_below
+from sot_tui.fleet.queries.branch_titles import TaskBranch, get_branch, get_title, list_tasks_below
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
@@ -31,6 +32,13 @@ class Candidate(NamedTuple):
     """The task builds on it already."""
 
 
+class _BranchOwner(NamedTuple):
+    agent: AgentView
+    branch: TaskBranch
+    title: str
+    name: str
+
+
 def list_candidates(fleet: Fleet, agent: AgentView, answer: str, now: float) -> list[Candidate]:
     """Return the tasks that one can go on from, those below it and the proposed ones first.
 
@@ -43,6 +51,9 @@ def list_candidates(fleet: Fleet, agent: AgentView, answer: str, now: float) -> 
 
 def list_proposed(fleet: Fleet, agent: AgentView, answer: str, now: float) -> list[Candidate]:
     """Return only the proposed candidates, which is much quicker than to list all."""
+    git = fleet.git.get(agent.work_folder)
+    if not answer and not (git and git.conflicts):
+        return []
     proposed = (other for other in _iter_neighbours(fleet, agent, answer) if other.reason)
     return [other for other in proposed if _is_usable(fleet, agent, other.agent, now)]
 
@@ -55,22 +66,27 @@ def _iter_neighbours(fleet: Fleet, agent: AgentView, answer: str) -> Iterator[Ca
     git = fleet.git.get(agent.work_folder)
     conflicts = {conflict.branch: conflict for conflict in git.conflicts if not conflict.is_base} if git else {}
     below = list_tasks_below(fleet, agent)
-    seen = {own.name}
-    for other in get_roster(fleet):
-        branch = get_branch(fleet, other)
-        if branch is None or branch.repository != own.repository or branch.name in seen:
+    for other, branch, title, name in _list_branch_owners(fleet):
+        if branch.repository != own.repository or branch.name == own.name:
             continue
-        if not branch.name.startswith(WORKTREE_BRANCH_PREFIX):
-            continue
-        seen.add(branch.name)
-        title = get_title(other)
-        name = labels.display_name(fleet, other)
         reason = None
         if branch.name in conflicts:
             reason = f"conflicts in {', '.join(conflicts[branch.name].paths)}"
         elif other not in below and _has_any_name(answer, (other.address, name, branch.name, title)):
             reason = "named in its answer"
         yield Candidate(other, title or name, reason, other in below)
+
+
+@cache_last_result
+def _list_branch_owners(fleet: Fleet) -> list[_BranchOwner]:
+    """Return the first agent on each task's branch. Cached, since a task's page and its key hints ask many times."""
+    owners: dict[tuple[str, str], _BranchOwner] = {}
+    for agent in get_roster(fleet):
+        branch = get_branch(fleet, agent)
+        if branch and branch.name.startswith(WORKTREE_BRANCH_PREFIX):
+            owner = _BranchOwner(agent, branch, get_title(agent), labels.display_name(fleet, agent))
+            owners.setdefault((branch.repository, branch.name), owner)
+    return list(owners.values())
 
 
 def _has_any_name(text: str, names: tuple[str, ...]) -> bool:

@@ -90,6 +90,7 @@ class AgentList(LineList):
 
     def set_entries(self, lines: Mapping[str, AgentListEntry], first: str = "") -> None:
         """Show these entries, given by id. If the selected entry is gone, select the one whose id is `first`."""
+        self._texts.advance_to(self._machine_state.dashboard.now())
         was_held_by_pointer = self._held_rows is not None
         if not self._is_under_pointer:
             self._held_rows = None

@@ -51,21 +51,24 @@ class EntryText(NamedTuple):
 
 
 class EntryTextCache:
-    """Caches the text of each agent's list entry for up to a second.
+    """Caches the text of each agent's list entry, until the list is filled again in a later second.
 
-    A key press, or a change to one agent, then does not recompute the text of all the others.
+    A key press, or a change to one agent, then does not recompute the text of all the others. Time alone must not
+    expire it: on an overloaded machine each key comes in a new second, and would make the next one wait even longer.
     """
 
     def __init__(self) -> None:
         self._second = 0
         self._texts: dict[str, tuple[object, EntryText]] = {}
 
-    def get(self, machine: MachineState, line: AgentListEntry) -> EntryText:
-        """Return the text of an agent's list entry, computing it only if the cached text is out of date."""
-        second = int(machine.dashboard.now())
-        if second != self._second:
-            self._second = second
+    def advance_to(self, now: float) -> None:
+        """Forget the texts of another second, whose ages may be out of date."""
+        if int(now) != self._second:
+            self._second = int(now)
             self._texts = {}
+
+    def get(self, machine: MachineState, line: AgentListEntry) -> EntryText:
+        """Return the text of an agent's list entry, computing it only if what it shows has changed."""
         inputs = (
             line,
             machine.get_agent_inputs_token(line.agent.id),

@@ -144,6 +144,7 @@ def test_cached_list_equals_a_full_rebuild_after_any_change(random, machine):
         cached = state.agents_on_this_machine
         rebuilt = overview.build_agent_list_snapshot(fleet, marks, now, machine)
         assert (list(cached.entries.items()), cached.needs) == (list(rebuilt.entries.items()), rebuilt.needs)
+        texts.advance_to(now)
         for entry in cached.entries.values():
             if random.random() < 0.02:
                 state.record_user_answered_agent(entry.identity)

@@ -9,6 +9,7 @@ from sot_tui.fleet import overview
 from sot_tui.fleet.values import Fleet
 from sot_tui.screens import key_queue, themes
 from sot_tui.screens.app import SotApp
+from sot_tui.screens.list import entry_text
 from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW, FakeClient, fleet
 
@@ -46,6 +47,22 @@ def test_only_the_entry_of_the_changed_agent_is_rebuilt(worked_out):
     desk.client.fleet = desk.fleet._replace(registry_entries={**desk.fleet.registry_entries, "Notes-box": changed})
     assert desk.agents_on_this_machine.entries["Notes-box"].agent.entry == changed
     assert worked_out == ["Notes-box"]
+
+
+async def test_key_that_comes_late_works_out_no_text_of_the_list_again(monkeypatch):
+    client = FakeClient(fleet())
+    app = SotApp(client)
+    async with app.run_test(size=(120, 40)) as pilot:
+        await pilot.pause()
+        collected = []
+        collect = entry_text.collect_entry_text
+        monkeypatch.setattr(entry_text, "collect_entry_text", lambda *given: collected.append(given) or collect(*given))
+        lines = app.nav.selection.lines
+        client.moment += 1
+        lines.move_by_lines(1)
+        assert not collected
+        app.nav.refresh_on_clock_tick()
+        assert collected
 
 
 UNUSED_FIELDS = {"registry", "lock", "revision", "event_count", "last_turn_number", "waiting_for"}
