@@ -38,12 +38,13 @@ class HelpScreen(Dialog[None]):
         self._content = HelpContent(below)
         self._is_brief = self._content.has_first_page
         self._search = FilterLine("help", "Search")
+        """Mounted only when it is first opened, because that takes as long as the rest of the help."""
+        self._search.display = False
         self._click_actions: dict[int, actions.UserAction] = {}
         """The action to run on a click, by the number of its entry's first line."""
 
     def compose(self) -> ComposeResult:
         with VerticalScroll(id="help"):
-            yield self._search
             yield show.SanitizedTextWidget(id="help-text")
 
     def on_mount(self) -> None:
@@ -70,7 +71,9 @@ class HelpScreen(Dialog[None]):
 
     redraw_after_keymap_change = on_mount
 
-    def action_search(self) -> None:
+    async def action_search(self) -> None:
+        if not self._search.is_attached:
+            await self.query_one("#help", VerticalScroll).mount(self._search, before=0)
         self._is_brief = False
         self._search.open()
         self._show_from_top()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections import Counter
+from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.program import NAME
@@ -67,7 +68,11 @@ class AddressBook:
             for entry in state.agents_on_this_machine.entries.values():
                 if entry.agent.address:
                     self._entries.setdefault(entry.agent.address, entry)
-        self._title_counts = Counter(_fold(_get_title(entry)) for entry in self._entries.values())
+
+    @cached_property
+    def _title_counts(self) -> Counter[str]:
+        """Counted on demand, since each move of the list's cursor makes a book that may name nobody."""
+        return Counter(_fold(_get_title(entry)) for entry in self._entries.values())
 
     def is_user(self, address: str) -> bool:
         return address in self._own_addresses
