@@ -59,7 +59,8 @@ class ColourReporter:
                 self._reported.clear()
             had_focus = self._app.app_focus
             if colours := self._find_colours():
-                await asyncio.gather(*(self._report(machine, colours) for machine in self._machines.values()))
+                due = [machine for machine in self._machines.values() if self._is_due(machine, colours)]
+                await asyncio.gather(*(self._report(machine, colours) for machine in due))
             await asyncio.sleep(POLL_SECS)
 
     def _find_colours(self) -> DefaultColours | None:
@@ -73,10 +74,12 @@ class ColourReporter:
             return None
         return _get_outer_colours(self._app)
 
+    def _is_due(self, machine: MachineState, colours: DefaultColours) -> bool:
+        name = machine.name
+        return not machine.outage and self._reported.get(name) != colours and monotonic() >= self._retry_at.get(name, 0)
+
     async def _report(self, machine: MachineState, colours: DefaultColours) -> None:
         name = machine.name
-        if machine.outage or self._reported.get(name) == colours or monotonic() < self._retry_at.get(name, 0):
-            return
         with suppress(SotError):
             outcome = await machine.client.run_command(SetTerminalColours(*colours))
             if outcome.succeeded:
