@@ -26,6 +26,7 @@ from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
 from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values import MailNoticeFailure
 from sot_tui.wake import policy, prompt
@@ -409,17 +410,17 @@ class WakeService:
         line = prompt.WAKE_LINE.encode()
         if not facts.definition.has_protocol_screen:  # in a paste, no letter can be taken for a shortcut
             line = keys.encode_paste(prompt.WAKE_LINE, extract_input_modes(snapshot.screen))
-        error = await typist.begin_text(line, snapshot)
-        if error:
-            attempt.roll_back_unperformed_step()
-            if session_id:
-                await self._blocking(marks.forget_last_mail_notice, self._home, session_id)
-            if previous is None:
-                del self._last_wakes[handle]
-            else:
-                self._last_wakes[handle] = previous
-        else:
-            self._spans[handle] = [*self._spans.get(handle, ()), span][-SPANS_KEPT:]
+        match await typist.begin_text(line, snapshot):
+            case Written() | WriteUnanswered():
+                self._spans[handle] = [*self._spans.get(handle, ()), span][-SPANS_KEPT:]
+            case WriteRefused():
+                attempt.roll_back_unperformed_step()
+                if session_id:
+                    await self._blocking(marks.forget_last_mail_notice, self._home, session_id)
+                if previous is None:
+                    del self._last_wakes[handle]
+                else:
+                    self._last_wakes[handle] = previous
         return ""
 
     async def _press_enter(
@@ -427,11 +428,14 @@ class WakeService:
     ) -> None:
         """Submit the typed line if the screen is unchanged, and record the wake. Otherwise the attempt looks again."""
         self._on_woken(row.id)
-        error = await self._rows.screens.get_typist(row.id).write(b"\r", snapshot)
-        if error:
-            attempt.roll_back_unperformed_step()
-            await asyncio.sleep(SCREEN_POLL_SECS)
-            return
+        match await self._rows.screens.get_typist(row.id).write(b"\r", snapshot):
+            case Written() | WriteUnanswered():
+                self._record_wake(row, handle, counted)
+            case WriteRefused():
+                attempt.roll_back_unperformed_step()
+                await asyncio.sleep(SCREEN_POLL_SECS)
+
+    def _record_wake(self, row: Row, handle: str, counted: inbox.UnreadCount) -> None:
         now = self._monotonic_now()
         previous = self._last_wakes.get(handle)
         if previous is not None:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.prompts.typing_obstacles import is_user_typing
 from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import read_screen_lines
 
@@ -32,8 +33,12 @@ async def close_usage_limit_dialog(rows: RowManager, row_id: str) -> None:
             return
         if not pressed and not is_user_typing(snapshot) and snapshot.intake.is_shown:
             async with typist.turn:
-                refused = await typist.write(_ESC, snapshot)
-            pressed = not refused  # None means that the capsule did not answer, so the key may have been pressed
+                result = await typist.write(_ESC, snapshot)
+            match result:
+                case Written() | WriteUnanswered():
+                    pressed = True
+                case WriteRefused():
+                    continue
 
 
 async def press_escape(rows: RowManager, row_id: str) -> bool:
@@ -46,12 +51,13 @@ async def press_escape(rows: RowManager, row_id: str) -> bool:
     async for snapshot in typist.watch_screen(SECOND_ESC_SECS / 2, SECOND_ESC_SECS):
         if pressed and not _asks_for_second_escape(snapshot):
             continue
-        refused = await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot)
-        if refused:
-            continue
-        if pressed:  # that was the second Esc
-            break
-        pressed = True
+        match await rows.screens.type_if_screen_unchanged(row_id, _ESC, snapshot):
+            case Written() | WriteUnanswered():
+                if pressed:  # that was the second Esc
+                    break
+                pressed = True
+            case WriteRefused():
+                continue
     return pressed
 
 

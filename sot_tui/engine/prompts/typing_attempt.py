@@ -23,6 +23,7 @@ from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes, TerminalSnapshot
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.wake import dialog, input_box, leftovers, pastes
 from sot_tui.wake.policy import STILL_SECS
 
@@ -195,11 +196,13 @@ class TypingAttempt:
             self._typist.has_agent_settled = True
             self._before = snapshot.screen
             self._inputs = snapshot.inputs
-            refused = await self._typist.begin_text(data, snapshot)
-            if refused is None:
-                raise TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
-            if not refused:
-                return
+            match await self._typist.begin_text(data, snapshot):
+                case Written():
+                    return
+                case WriteRefused():
+                    continue
+                case WriteUnanswered():
+                    raise TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box")
         raise TypingAborted(DeliveryStatus.NOT_NOW, CHANGING)
 
     async def _send_paste_in_parts(self, text: str) -> None:
@@ -304,13 +307,14 @@ class TypingAttempt:
                 matching_since = now()
             if now() - matching_since < SETTLE_SECS:
                 continue
-            refused = await self._typist.write(data, snapshot)
-            if refused is None:
-                # The write may or may not have arrived. If it was Enter, the prompt may have been submitted.
-                status = DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED
-                raise TypingAborted(status, "its terminal did not answer")
-            if not refused:
-                return snapshot
+            match await self._typist.write(data, snapshot):
+                case Written():
+                    return snapshot
+                case WriteRefused():
+                    continue
+                case WriteUnanswered():  # if it was Enter, the prompt may have been submitted
+                    status = DeliveryStatus.UNKNOWN if data == _ENTER else DeliveryStatus.FAILED
+                    raise TypingAborted(status, "its terminal did not answer")
         raise TypingAborted(DeliveryStatus.FAILED, _LEFT_IN_BOX)
 
     def _was_enter_taken_for_line_break(self, snapshot: TerminalSnapshot) -> bool:
@@ -345,10 +349,12 @@ class TypingAttempt:
             if not self._was_enter_taken_for_line_break(snapshot):
                 looked_right_at = now()
             elif now() - looked_right_at >= STILL_SECS and enters < MAX_ENTERS:
-                refused = await self._typist.write(_ENTER, snapshot)
-                if not refused:
-                    enters += 1
-                    looked_right_at = now()
+                match await self._typist.write(_ENTER, snapshot):
+                    case Written() | WriteUnanswered():
+                        enters += 1
+                        looked_right_at = now()
+                    case WriteRefused():
+                        continue
         last_read = await self._rows.screens.read_screen(self._row_id)
         if isinstance(last_read, TerminalRequestRefused):
             if not self._text.startswith("/"):  # /exit closes the terminal, which is expected

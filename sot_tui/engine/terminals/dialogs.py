@@ -22,6 +22,7 @@ from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
 from sot_tui.engine.terminals.row import TerminalPhase
 from sot_tui.engine.terminals.terminal_values import KeyPress
+from sot_tui.engine.terminals.typist import Answerable, NotAnswerable, Typist
 from sot_tui.wake import choices
 from sot_tui.wake.choices import ParsedDialog
 
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
     from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.engine.terminals.typist import Typist
 
 REREAD_SECS = 0.15
 """Seconds between the two reads that must be identical: several frames of any agent."""
@@ -176,9 +176,11 @@ async def _take_turn(typist: Typist) -> AsyncIterator[None]:
     except TimeoutError:
         raise RefusedError("something else is being typed there; try again") from None
     try:
-        if reason := await typist.wait_until_answerable():
-            raise RefusedError(f"{reason}; no answer was given")
-        yield
+        match await typist.wait_until_answerable():
+            case Answerable():
+                yield
+            case NotAnswerable(reason):
+                raise RefusedError(f"{reason}; no answer was given")
     finally:
         typist.turn.release()
 

@@ -14,6 +14,7 @@ from sot_tui.engine.terminals.row import (
     build_unknown_terminal_refusal,
 )
 from sot_tui.engine.terminals.typist import Typist
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteResult, WriteUnanswered
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -89,19 +90,15 @@ class RowScreens:
 
     async def type_if_screen_unchanged(
         self, key: str, data: bytes, snapshot: TerminalSnapshot, *, is_revocable: bool = False
-    ) -> str | None:
-        """Type bytes into an agent's terminal only if its screen still matches a snapshot.
-
-        Returns "" on success, an error message on refusal, or None if the capsule did not respond and the
-        outcome is unknown.
-        """
+    ) -> WriteResult:
+        """Type bytes into an agent's terminal only if its screen still matches a snapshot."""
         managed = self._find(key)
         if managed is None or managed.row.phase is not TerminalPhase.READY or managed.client is None:
-            return "the row is not ready"
+            return WriteRefused("the row is not ready")
         try:
             return await managed.client.type_if_screen_unchanged(data, snapshot, is_revocable=is_revocable)
         except CapsuleUnreachable:
-            return None
+            return WriteUnanswered()
 
     async def set_colours(self, key: str, colours: DefaultColours) -> None:
         managed = self._find(key)

@@ -10,10 +10,12 @@ The user's keys and interrupts go past the typist, and never wait for it. Nothin
 from __future__ import annotations
 
 import asyncio
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS
 from sot_tui.engine.terminals.row import TerminalRequestRefused
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteResult, Written
 from sot_tui.wake.intake import NOT_READING, NOT_SHOWN
 
 if TYPE_CHECKING:
@@ -41,9 +43,19 @@ class _TerminalAccess(Protocol):
 
     async def type_if_screen_unchanged(
         self, key: str, data: bytes, snapshot: TerminalSnapshot, *, is_revocable: bool = False
-    ) -> str | None: ...
+    ) -> WriteResult: ...
 
     async def take_back_text(self, key: str) -> None: ...
+
+
+@dataclass(frozen=True, slots=True)
+class Answerable:
+    """The screen is up to date, so a dialog on it is still open."""
+
+
+@dataclass(frozen=True, slots=True)
+class NotAnswerable:
+    reason: str
 
 
 class _TypedText(NamedTuple):
@@ -58,10 +70,7 @@ class _UnreadOffer(NamedTuple):
 
 
 class Typist:
-    """Types for the engine during one run of an agent.
-
-    A write returns "" if it was made, the reason if nothing was typed, and None if the capsule did not answer.
-    """
+    """Types for the engine during one run of an agent."""
 
     def __init__(self, screens: _TerminalAccess, row_id: str, run: str = "") -> None:
         self._screens = screens
@@ -104,56 +113,57 @@ class Typist:
                 return
             await asyncio.sleep(POLL_SECS)
 
-    async def begin_text(self, data: bytes, snapshot: TerminalSnapshot) -> str | None:
+    async def begin_text(self, data: bytes, snapshot: TerminalSnapshot) -> WriteResult:
         """Type into the empty input box that `snapshot` shows, and wait until the agent has read it.
 
         Only that proves that it reads. The text is taken back if it lies unread for too long, or the user types first.
         """
         if reason := self.explain_wait(snapshot):
-            return reason
+            return WriteRefused(reason)
         self._typed = None
-        refused = await self._screens.type_if_screen_unchanged(self._row_id, data, snapshot, is_revocable=True)
-        if refused != "" or not data:
-            return refused
-        deadline = _now() + (READ_AFTER_SHORTCUT_SECS if snapshot.intake.is_shortcut else READ_SECS)
+        result = await self._screens.type_if_screen_unchanged(self._row_id, data, snapshot, is_revocable=True)
+        if data and isinstance(result, Written):
+            return await self._wait_until_read(READ_AFTER_SHORTCUT_SECS if snapshot.intake.is_shortcut else READ_SECS)
+        return result
+
+    async def _wait_until_read(self, secs: float) -> Written | WriteRefused:
+        """Take the text back if it is still unread after `secs`. It stays written unless that is seen to succeed."""
+        deadline = _now() + secs
         while True:
             is_overdue = _now() >= deadline
             if is_overdue:
                 await self._screens.take_back_text(self._row_id)
             current = await self._screens.read_screen(self._row_id)
             if isinstance(current, TerminalRequestRefused):
-                return ""
+                return Written()
             if current.intake.was_taken_back:
                 self._unread_offer = _UnreadOffer(current.screen.revision, _now() + OFFER_AGAIN_SECS)
-                return NOT_READING
+                return WriteRefused(NOT_READING)
             if is_overdue or not current.queued:
-                return ""
+                return Written()
             await asyncio.sleep(POLL_SECS)
 
-    async def write(self, data: bytes, snapshot: TerminalSnapshot) -> str | None:
+    async def write(self, data: bytes, snapshot: TerminalSnapshot) -> WriteResult:
         """Go on with a text, or press a key that `snapshot` calls for."""
         if not snapshot.intake.is_reading:
-            return NOT_READING
+            return WriteRefused(NOT_READING)
         if data == _ENTER and _awaits_reaction(snapshot):  # the box may already be gone, and a dialog in its place
-            return NOT_SHOWN
+            return WriteRefused(NOT_SHOWN)
         return await self._screens.type_if_screen_unchanged(self._row_id, data, snapshot)
 
-    async def wait_until_answerable(self) -> str:
-        """Wait briefly for a reaction to the last key, which may have answered the dialog that is still on the screen.
-
-        Return why no answer may be typed, or "".
-        """
+    async def wait_until_answerable(self) -> Answerable | NotAnswerable:
+        """Wait briefly for a reaction to the last key, which may have answered the dialog that is still shown."""
         deadline = _now() + KEY_SECS
         while True:
             is_overdue = _now() >= deadline
             snapshot = await self._screens.read_screen(self._row_id)
             if isinstance(snapshot, TerminalRequestRefused):
-                return snapshot.message
+                return NotAnswerable(snapshot.message)
             is_away = snapshot.queued or not snapshot.intake.is_reading
             if not is_away and not _awaits_reaction(snapshot):
-                return ""
+                return Answerable()
             if is_overdue:
-                return NOT_READING if is_away else NOT_SHOWN
+                return NotAnswerable(NOT_READING if is_away else NOT_SHOWN)
             await asyncio.sleep(POLL_SECS)
 
     def remember_text(self, text: str, inputs: int) -> None:

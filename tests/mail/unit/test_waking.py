@@ -18,7 +18,7 @@ from sot_tui.engine.mail import waking
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.wake.intake import NOT_SHOWN, InputIntake
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.prompts.delivery.test_typing import CLOSED, ENTER, SHOWN, UNSHOWN, Terminal, box, gemini
+from tests.prompts.delivery.test_typing import CLOSED, ENTER, MOVED, SHOWN, UNSHOWN, Terminal, box, gemini
 from tests.prompts.prompt_scene import SESSION
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH
@@ -159,7 +159,7 @@ async def test_wake_types_nothing_if_vim_mode_was_seen_or_is_set(agent, tmp_path
 @pytest.mark.parametrize("write", [1, 2, 3])
 async def test_wake_still_happens_once_if_the_terminal_refuses_a_write(agent, write, has_hook):
     agent.sessions = {"api": SESSION} if has_hook else {}
-    agent.screens._refusals = {write: "changed"}
+    agent.screens._refusals = {write: MOVED}
     assert await agent.check() == WOKEN
     agent.mail.deliver("api")
     assert (await agent.check(), len(agent.log), agent.reason) == (WOKEN * 2, 2, "")
@@ -172,7 +172,7 @@ async def test_line_refused_for_newer_mail_is_typed_at_a_later_check(agent):
 
     async def refuse(*_, **__):
         agent.screens.change(box("draft"))
-        return "changed"
+        return MOVED
 
     agent.screens.type_if_screen_unchanged = refuse
     await agent.check()

@@ -13,6 +13,7 @@ from sot_tui.engine.terminals import typist
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.wake.intake import InputIntake
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.prompts.prompt_scene import ScriptedRoute, make_prompt
@@ -30,6 +31,7 @@ RULE = "─" * 50
 ENTER = "\r"
 ESC = "\x1b"
 HELLO = "<hello >"
+MOVED = WriteRefused("changed")
 CLOSED = {"closed": True}
 SHOWN = {"intake": InputIntake()}
 UNSHOWN = {"intake": InputIntake(is_shown=False)}
@@ -94,20 +96,22 @@ class Terminal(KnowsBuiltInAgents):
 
     async def type_if_screen_unchanged(self, _row, data, _snapshot, **_):
         if not data:
-            return ""
+            return Written()
         self._writes += 1
         if self._writes in self._refusals:
             return self._refusals[self._writes]
         self.typed.append(data.decode().replace("\x1b[200~", "<").replace("\x1b[201~", ">"))
         self.change(self._changes.pop(0) if self._changes else {})
-        return ""
+        return Written()
 
     async def paste(self, text, **_):
-        if refusal := await self.type_if_screen_unchanged("", text.encode(), None):
-            return refusal
-        if not self.typed:
-            raise CapsuleUnreachable("it does not answer")
-        return ""
+        match await self.type_if_screen_unchanged("", text.encode(), None):
+            case Written():
+                return ""
+            case WriteRefused(reason):
+                return reason
+            case WriteUnanswered():
+                raise CapsuleUnreachable("it does not answer")
 
     async def fetch_screen_snapshot(self):
         return await self.read_screen("")
@@ -143,14 +147,14 @@ async def test_nothing_is_typed_unless_the_input_box_is_known_to_be_free(state):
     ("changes", "refusals", "status", "typed"),
     [
         ([box("hello "), box()], {}, DELIVERED, [HELLO, ENTER]),
-        ([box("hello "), box()], {1: "changed", 3: "changed"}, DELIVERED, [HELLO, ENTER]),
+        ([box("hello "), box()], {1: MOVED, 3: MOVED}, DELIVERED, [HELLO, ENTER]),
         ([box("hello "), reports(WORKING)], {}, DELIVERED, [HELLO, ENTER]),
         ([box("hello "), {}], {}, UNKNOWN, [HELLO, ENTER]),
         ([box("hello "), box() | {"inputs": 4}], {}, UNKNOWN, [HELLO, ENTER]),
         ([box("hello "), box() | {"inputs": 4, "later": reports(WORKING)}], {}, DELIVERED, [HELLO, ENTER]),
         ([box("hello "), CLOSED], {}, UNKNOWN, [HELLO, ENTER]),
-        ([box("hello ")], {1: None}, FAILED, []),
-        ([box("hello ")], {2: None}, UNKNOWN, [HELLO]),
+        ([box("hello ")], {1: WriteUnanswered()}, FAILED, []),
+        ([box("hello ")], {2: WriteUnanswered()}, UNKNOWN, [HELLO]),
         ([box("draft hello ")], {}, FAILED, [HELLO]),
         ([box("hello ") | {"inputs": 4}], {}, UNKNOWN, [HELLO]),
         ([box("hello ") | AT_SHELL], {}, FAILED, [HELLO]),
@@ -163,7 +167,7 @@ async def test_pasted_prompt_is_followed_by_one_enter_and_the_result_is_accurate
 
 @pytest.mark.parametrize("write", [1, 2])
 async def test_failed_write_says_that_the_terminal_did_not_answer(write):
-    terminal = Terminal(box(), box("hello "), refusals={write: None})
+    terminal = Terminal(box(), box("hello "), refusals={write: WriteUnanswered()})
     assert "did not answer" in (await keyboard.type_prompt(terminal, "api", "claude", "hello")).reason
 
 
@@ -194,7 +198,9 @@ async def test_prompt_after_a_command_waits_as_it_does_after_a_start():
     assert terminal.typed == ["</clear >", ENTER]
 
 
-@pytest.mark.parametrize(("refusals", "status"), [({}, DELIVERED), ({1: "not read"}, FAILED), ({1: None}, FAILED)])
+@pytest.mark.parametrize(
+    ("refusals", "status"), [({}, DELIVERED), ({1: WriteRefused("not read")}, FAILED), ({1: WriteUnanswered()}, FAILED)]
+)
 async def test_long_prompt_is_not_submitted_unless_it_was_read_in_full(refusals, status):
     terminal = Terminal(box(mark=""), box("[paste #1]", mark=""), box(mark=""), refusals=refusals)
     result = await keyboard.type_prompt(terminal, "api", "pi", "x" * 500)
@@ -238,7 +244,7 @@ async def test_enter_is_not_pressed_if_the_commands_menu_or_text_changes_just_be
         if data == b"\r" and terminal.typed.count(ENTER) == enters:
             terminal.type_if_screen_unchanged = write
             terminal.change(gemini("/chat", "clear") if is_menu else gemini("/other", "" if enters else "chat"))
-            return "changed"
+            return MOVED
         return await write(row, data, snapshot)
 
     terminal = Terminal(gemini(), gemini("/chat", "chat"), gemini("/chat "))
@@ -309,7 +315,7 @@ async def test_esc_for_a_limit_dialog_is_pressed_once_and_only_there(state, type
 
 @pytest.mark.parametrize(("below", "count"), [("", 1), ("esc again to interrupt", 2)])
 async def test_esc_that_stops_a_turn_is_repeated_only_if_the_agent_asks(below, count):
-    terminal = Terminal(box(), box(below=below), refusals={1: "changed"})
+    terminal = Terminal(box(), box(below=below), refusals={1: MOVED})
     assert (await escape_key.press_escape(terminal, "api"), terminal.typed) == (True, [ESC] * count)
 
 

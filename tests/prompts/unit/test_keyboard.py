@@ -13,6 +13,7 @@ import pytest
 from sot_tui.engine.prompts import keyboard, typing_attempt, typing_obstacles
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.engine.terminals.row import NewTerminalSpec, TerminalPhase
+from sot_tui.engine.terminals.write_results import Written
 from sot_tui.wake import input_box
 from sot_tui.wake.screen_lines import read_screen_lines
 from tests.support.forking.preloaded import forked_subprocesses
@@ -168,11 +169,11 @@ async def test_enter_is_not_pressed_once_the_user_has_typed_behind_the_paste(ter
     type_on = terminal.rows.screens.type_if_screen_unchanged
 
     async def then_a_key(*arguments, **options):
-        refused = await type_on(*arguments, **options)
-        if not refused:
+        result = await type_on(*arguments, **options)
+        if result == Written():
             await terminal.wait_for_text("hello")
             await terminal.press(b" ")
-        return refused
+        return result
 
     monkeypatch.setattr(terminal.rows.screens, "type_if_screen_unchanged", then_a_key)
     assert (await terminal.prompt("hello")).status is DeliveryStatus.UNKNOWN

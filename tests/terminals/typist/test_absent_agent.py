@@ -9,6 +9,7 @@ import pytest
 
 from sot_tui.engine.terminals import typist
 from sot_tui.engine.terminals.editors import has_editor_open
+from sot_tui.engine.terminals.write_results import WriteRefused
 from sot_tui.wake.intake import NOT_READING
 from tests.prompts.unit.test_keyboard import forked_subprocesses, start_row_manager, terminal
 from tests.support.polling import eventually
@@ -62,8 +63,8 @@ async def test_agent_finds_nothing_of_ours_when_its_editor_closes(terminal, mode
 async def is_refused_as_not_reading(terminal):
     """Any other refusal is for a screen that was still being drawn."""
     refusal = await begin_text(terminal)
-    assert refusal
-    return refusal == NOT_READING
+    assert isinstance(refusal, WriteRefused)
+    return refusal.reason == NOT_READING
 
 
 async def test_users_key_takes_the_place_of_our_unread_text(terminal, monkeypatch):

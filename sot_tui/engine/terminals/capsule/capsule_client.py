@@ -20,6 +20,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
 from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
+from sot_tui.engine.terminals.write_results import WriteRefused, Written
 from sot_tui.wake import passthrough
 from sot_tui.wake.intake import InputIntake
 
@@ -285,16 +286,17 @@ class CapsuleClient:
 
     async def type_if_screen_unchanged(
         self, data: bytes, snapshot: TerminalSnapshot, *, is_revocable: bool = False
-    ) -> str:
-        """Send bytes only if the screen and input are unchanged since a snapshot. Return an error message or "".
+    ) -> Written | WriteRefused:
+        """Send bytes only if the screen and input are unchanged since a snapshot.
 
         The capsule checks this immediately before writing, which avoids a race between reading the screen
         and typing. Revocable bytes are taken back if they are still unread when the user types.
         """
         encoded = base64.b64encode(data).decode()
-        return await self._send_command(
+        error = await self._send_command(
             "type", data_b64=encoded, revision=snapshot.screen.revision, inputs=snapshot.inputs, revocable=is_revocable
         )
+        return WriteRefused(error) if error else Written()
 
     async def take_back_text(self) -> None:
         """Remove the last revocable bytes if they are unread. The next snapshot tells whether they were."""

@@ -11,6 +11,7 @@ import pytest
 from sot_tui.base import peers
 from sot_tui.engine.terminals.capsule import capsule_client
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
+from sot_tui.engine.terminals.write_results import WriteRefused, Written
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(capsule_client, PASTE_CHARS=2, PASTE_PAUSE_SECS=0)]
 
@@ -102,6 +103,15 @@ async def test_checked_typing_names_the_screen_and_input_that_were_seen(connect)
     client, requests = connect()
     await client.type_if_screen_unchanged(b"x", SimpleNamespace(screen=SimpleNamespace(revision=7), inputs=3))
     assert (requests[0]["revision"], requests[0]["inputs"]) == (7, 3)
+
+
+@pytest.mark.parametrize(
+    ("response", "result"), [({}, Written()), ({"code": "moved", "error": "it moved"}, WriteRefused("it moved"))]
+)
+async def test_checked_typing_is_refused_if_the_response_has_an_error(connect, response, result):
+    client, _ = connect(response)
+    snapshot = SimpleNamespace(screen=SimpleNamespace(revision=7), inputs=3)
+    assert await client.type_if_screen_unchanged(b"x", snapshot) == result
 
 
 async def test_peer_with_another_version_or_user_is_refused(monkeypatch):

@@ -11,6 +11,7 @@ from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
+from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog
 from sot_tui.wake.intake import InputIntake
 from tests.support.fake_system import JumpingClock
@@ -166,10 +167,11 @@ async def test_nothing_is_typed_if_the_agent_is_not_ready():
     terminal = Terminal(phase=TerminalPhase.STARTING)
     screens = RowScreens(lambda _: terminal, terminal.clock)
     assert (await screens.type_input("shop", b"hi", enter=True)).code == "capsule_not_ready"
-    assert (await screens.type_if_screen_unchanged("shop", b"hi", None), terminal.typed) == ("the row is not ready", [])
+    assert await screens.type_if_screen_unchanged("shop", b"hi", None) == WriteRefused("the row is not ready")
+    assert terminal.typed == []
     terminal = Terminal()
     terminal.state = {b"hi": lose_connection}
-    assert await screens.type_if_screen_unchanged("shop", b"hi", None) is None
+    assert await screens.type_if_screen_unchanged("shop", b"hi", None) == WriteUnanswered()
 
 
 async def test_reading_the_screen_over_a_lost_connection_is_an_error():
