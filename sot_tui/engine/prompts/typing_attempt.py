@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.input_boxes import BARRED, BORDERED
 from sot_tui.agents.report import BLOCKED, WORKING
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
@@ -49,6 +50,8 @@ MENU_SECS = 2.0
 """How long a command menu may take to open."""
 STALLED_SECS = 10.0
 """How long a screen may stay unchanged before we stop waiting for the agent to react."""
+REDRAW_SECS = 5.0
+"""How long an agent may take to draw its input box again after it has erased it."""
 MAX_ENTERS = 3
 """How often Enter is pressed if the agent takes it for a line break in the paste."""
 
@@ -334,6 +337,27 @@ class TypingAttempt:
                 return
         raise TypingAborted(DeliveryStatus.UNKNOWN, "you typed in its terminal as the prompt was sent")
 
+    def _may_be_redrawing(self, snapshot: TerminalSnapshot) -> bool:
+        """Return whether the input box is missing, and nothing explains that."""
+        if input_box.find_input_box(snapshot.screen, self._style) or self._has_dialog_replaced_box(snapshot):
+            return False
+        has_exited = snapshot.phase != "ready" or snapshot.signs.at_prompt
+        if has_exited or self._text.startswith("/"):  # a command may open a screen of its own
+            return False
+        if get_state_reported_by_agent(snapshot, self._agent):
+            return not self._shows_turn(snapshot)
+        return self._style.shape in {BORDERED, BARRED}  # a plain line of input is away for the whole turn
+
+    async def _does_text_come_back(self) -> bool:
+        """Wait for a missing input box, and return whether it still holds the prompt.
+
+        Gemini CLI erases its box in a frame of its own to print above it, as it does at the end of its start.
+        """
+        async for snapshot in self._typist.watch_screen(REDRAW_SECS, REDRAW_SECS):
+            if not self._may_be_redrawing(snapshot):
+                return not input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text)
+        return False
+
     async def _wait_until_submitted(self) -> None:
         """Wait until the agent starts working or the text leaves its input box. Otherwise abort with `UNKNOWN`."""
         now = asyncio.get_running_loop().time
@@ -345,6 +369,9 @@ class TypingAttempt:
             if input_box.is_text_gone_from_input_box(snapshot.screen, self._style, self._text):
                 if snapshot.inputs != self._inputs:  # Enter may have failed, and the user deleted the text
                     await self._require_turn()
+                elif self._may_be_redrawing(snapshot) and await self._does_text_come_back():
+                    looked_right_at = now()
+                    continue
                 return
             if not self._was_enter_taken_for_line_break(snapshot):
                 looked_right_at = now()

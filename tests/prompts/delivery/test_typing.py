@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from sot_tui.agents.prompts.attachments import ExpandedPrompt
-from sot_tui.agents.report import BLOCKED, IDLE, NO_REPORT, REPORT, WORKING, StatusReport
+from sot_tui.agents.report import BLOCKED, DONE, IDLE, NO_REPORT, REPORT, WORKING, StatusReport
 from sot_tui.agents.terminal_status import TerminalStatus
 from sot_tui.engine.prompts import escape_key, keyboard, route, typing_attempt, typing_obstacles
 from sot_tui.engine.prompts.route import DeliveryStatus, PromptReadiness
@@ -362,3 +362,37 @@ async def test_leftover_prompt_gets_only_enter_unless_the_user_has_typed_since(i
 async def test_enter_that_became_a_line_break_is_repeated_unless_the_user_has_typed(inputs, status, enters):
     terminal = Terminal(gemini(), gemini("hello "), gemini("hello \r\n   ") | {"inputs": inputs}, gemini())
     assert (await terminal.prompt(agent="gemini"), terminal.typed.count(ENTER)) == (status, enters)
+
+
+ERASED = {"screen": "Tips for getting started\r\n"}
+"""What Gemini CLI shows for a moment when it prints something above its input box."""
+
+
+@pytest.mark.shorten(typing_attempt, STALLED_SECS=10.0)
+@pytest.mark.parametrize("state", [IDLE, DONE, ""])
+@pytest.mark.parametrize(
+    ("redrawn", "status", "enters"),
+    [(gemini("hello \r\n   "), DELIVERED, 2), (gemini("hello "), UNKNOWN, 1), (gemini(), DELIVERED, 1)],
+    ids=["Enter became a line break", "Enter was ignored", "sent"],
+)
+async def test_input_box_that_is_erased_for_a_moment_does_not_prove_a_prompt_sent(state, redrawn, status, enters):
+    terminal = Terminal(gemini() | reports(state), gemini("hello "), ERASED | {"later": redrawn}, gemini())
+    assert (await terminal.prompt(agent="gemini"), terminal.typed.count(ENTER)) == (status, enters)
+
+
+@pytest.mark.parametrize(
+    ("text", "after_enter", "secs"),
+    [
+        ("hello", ERASED, typing_attempt.REDRAW_SECS),
+        ("hello", ERASED | {"later": reports(WORKING)}, 1),
+        ("hello", ERASED | AT_SHELL, 0),
+        ("hello", {"screen": LIMIT}, 0),
+        ("/config", ERASED, 0),
+    ],
+)
+async def test_input_box_that_stays_away_is_awaited_only_while_nothing_explains_it(text, after_enter, secs):
+    now = asyncio.get_running_loop().time
+    terminal = Terminal(box(), box(f"{text} "), after_enter)
+    began = now()
+    assert await terminal.prompt(text) is DELIVERED
+    assert secs <= now() - began < secs + 1.5
