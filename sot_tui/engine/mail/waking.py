@@ -24,9 +24,9 @@ from sot_tui.engine.mail.vim_settings import VimSettingsReader
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_next_poll
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.capsule.emulation import extract_input_modes
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.fleet import mail_notice_failures
 from sot_tui.fleet.values import MailNoticeFailure
 from sot_tui.wake import policy, prompt

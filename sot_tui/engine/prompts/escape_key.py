@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.prompts.typing_obstacles import is_user_typing
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.wake import dialog
 from sot_tui.wake.screen_lines import read_screen_lines
 

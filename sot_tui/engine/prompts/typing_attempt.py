@@ -22,9 +22,9 @@ from sot_tui.engine.prompts.typing_obstacles import (
 from sot_tui.engine.terminals.capsule import keys
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_protocol import QUEUE_LIMIT
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes, TerminalSnapshot
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.wake import dialog, input_box, leftovers, pastes
 from sot_tui.wake.policy import STILL_SECS
 

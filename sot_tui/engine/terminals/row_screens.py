@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable, wait_for_stable_screen
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, WriteUnanswered
 from sot_tui.engine.terminals.row import (
     Row,
     TerminalPhase,
@@ -14,7 +15,6 @@ from sot_tui.engine.terminals.row import (
     build_unknown_terminal_refusal,
 )
 from sot_tui.engine.terminals.typist import Typist
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteResult, WriteUnanswered
 
 if TYPE_CHECKING:
     from collections.abc import Callable

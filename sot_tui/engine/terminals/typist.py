@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sot_tui.engine.terminals.capsule.input_echo import DRAW_SECS, KEY_SECS
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteResult, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteResult, Written
 from sot_tui.wake.intake import NOT_READING, NOT_SHOWN
 
 if TYPE_CHECKING:

@@ -11,9 +11,9 @@ from sot_tui.engine.prompts import escape_key, keyboard, route, typing_attempt, 
 from sot_tui.engine.prompts.route import DeliveryStatus, PromptReadiness
 from sot_tui.engine.terminals import typist
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered, Written
 from sot_tui.wake.intake import InputIntake
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.prompts.prompt_scene import ScriptedRoute, make_prompt

@@ -12,8 +12,8 @@ import pytest
 
 from sot_tui.engine.prompts import keyboard, typing_attempt, typing_obstacles
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
+from sot_tui.engine.terminals.capsule.write_results import Written
 from sot_tui.engine.terminals.row import NewTerminalSpec, TerminalPhase
-from sot_tui.engine.terminals.write_results import Written
 from sot_tui.wake import input_box
 from sot_tui.wake.screen_lines import read_screen_lines
 from tests.support.forking.preloaded import forked_subprocesses

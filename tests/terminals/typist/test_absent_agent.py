@@ -8,8 +8,8 @@ import sys
 import pytest
 
 from sot_tui.engine.terminals import typist
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused
 from sot_tui.engine.terminals.editors import has_editor_open
-from sot_tui.engine.terminals.write_results import WriteRefused
 from sot_tui.wake.intake import NOT_READING
 from tests.prompts.unit.test_keyboard import forked_subprocesses, start_row_manager, terminal
 from tests.support.polling import eventually

@@ -19,8 +19,8 @@ from sot_tui.base import peers, processes
 from sot_tui.base.errors import SotError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import capsule_protocol
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, Written
 from sot_tui.engine.terminals.terminal_values import KeyPress, MouseInput, ScrollbackPage, TerminalSnapshot
-from sot_tui.engine.terminals.write_results import WriteRefused, Written
 from sot_tui.wake import passthrough
 from sot_tui.wake.intake import InputIntake
 

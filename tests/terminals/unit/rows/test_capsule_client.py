@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base import peers
 from sot_tui.engine.terminals.capsule import capsule_client
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.terminals.write_results import WriteRefused, Written
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, Written
 
 pytestmark = [pytest.mark.guard, pytest.mark.shorten(capsule_client, PASTE_CHARS=2, PASTE_PAUSE_SECS=0)]
 

@@ -8,10 +8,10 @@ from sot_tui.engine.command_types.answers import AnswerDialog
 from sot_tui.engine.terminals import dialogs, typist
 from sot_tui.engine.terminals.capsule import capsule_client
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUnanswered
 from sot_tui.engine.terminals.row import Row, TerminalPhase
 from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-from sot_tui.engine.terminals.write_results import WriteRefused, WriteUnanswered
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog
 from sot_tui.wake.intake import InputIntake
 from tests.support.fake_system import JumpingClock
