@@ -128,7 +128,33 @@ def test_server_can_neither_get_nor_move_a_branch_that_it_was_not_sent(pair):
     assert private not in git(pair.copy, "cat-file", "--batch-all-objects", "--batch-check")
 
 
+def assert_lands_once_after_cut(pair, name):
+    if name not in pair.list_files():
+        assert pair.list_worktrees() == [f"touch-{name}"]
+    pair.merge("--passed", "--squash", code=None)
+    assert count_commits_with(pair, name) == 1
+    assert (pair.list_worktrees(), pair.get_tip(at=pair.copy)) == ([], pair.get_tip())
+    assert "already merged" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
+
+
 @pytest.mark.guard
+@pytest.mark.parametrize(
+    ("step", "side", "containing", "has_landed"),
+    [
+        pytest.param(1, "reply", "merge --passed", False, id="offered there, and not yet fetched"),
+        pytest.param(3, "request", "receive_branch", True, id="landed here, and not yet told"),
+    ],
+)
+def test_work_lands_once_if_the_link_is_cut_while_only_one_machine_has_it(pair, step, side, containing, has_landed):
+    pair.finish_night("one")
+    pair.commit("day")
+    pair.cut_link_at(step, side, containing)
+    pair.merge("--passed", "--squash", code=None)
+    assert pair.was_link_cut
+    assert ("one" in pair.list_files(), pair.list_worktrees()) == (has_landed, ["touch-one"])
+    assert_lands_once_after_cut(pair, "one")
+
+
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(("side", "first", "stride"), CUTS)
 def test_work_lands_once_whichever_step_of_landing_is_cut(pair, side, first, stride):
@@ -140,10 +166,5 @@ def test_work_lands_once_whichever_step_of_landing_is_cut(pair, side, first, str
         pair.merge("--passed", "--squash", code=None)
         if not pair.was_link_cut:
             break
-        if name not in pair.list_files():
-            assert pair.list_worktrees() == [f"touch-{name}"]
-        pair.merge("--passed", "--squash", code=None)
-        assert count_commits_with(pair, name) == 1
-        assert (pair.list_worktrees(), pair.get_tip(at=pair.copy)) == ([], pair.get_tip())
-        assert "already merged" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
+        assert_lands_once_after_cut(pair, name)
     assert step > 10

@@ -30,7 +30,8 @@ def test_first_plan_creates_the_copy_and_each_plan_sends_the_newest_commits_and_
     assert "your main, which is sent with the plan (1 new commit)" in pair.plan("--dry-run")
     assert pair.list_files(at=pair.copy) == {"unpushed"}
 
-    pair.finish_night("one")
+    pair.plan()
+    pair.there.wait_for(**{"touch-one": "passed"})
     worktree = pair.atlas.home / "worktrees/shop-wt-touch-one"
     assert {"unpushed", "newer", "one"} <= {path.name for path in worktree.iterdir()}
     assert "already started as shop/touch-one@atlas" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
@@ -201,23 +202,34 @@ def test_server_of_an_earlier_release_gets_one_sentence_and_creates_nothing(othe
     assert not (atlas.home / "shop").exists()
 
 
+def assert_is_planned_once_after_cut(pair):
+    name = pair.project.name
+    pair.plan("--when", LATER, code=None)
+    tasks = [task for task in pair.there.lines() if task.startswith(f"{name}/")]
+    assert sorted(tasks) == [f"{name}/touch-one", f"{name}/touch-two"]
+    assert pair.get_tip(at=pair.atlas.home / name) == pair.get_tip()
+    assert list(pair.atlas.home.glob(f"{name}*")) == [pair.atlas.home / name]
+
+
 @pytest.mark.guard
+@pytest.mark.parametrize(("step", "command"), [(1, "create_copy"), (1, "receive_branch"), (2, "plan_tasks")])
+def test_list_is_planned_once_if_the_reply_to_a_change_is_lost(pair, step, command):
+    pair.write_list("one", "two")
+    pair.cut_link_at(step, "reply", command)  # the first `plan_tasks` is the preview
+    pair.plan("--when", LATER, code=None)
+    assert pair.was_link_cut
+    assert_is_planned_once_after_cut(pair)
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(("side", "first", "stride"), CUTS)
 def test_list_is_planned_once_whichever_step_of_sending_is_cut(pair, side, first, stride):
     for step in itertools.count(first, stride):
-        name = f"shop{step}"
-        pair.project = pair.night.add_project(name)
+        pair.project = pair.night.add_project(f"shop{step}")
         pair.write_list("one", "two")
         pair.cut_link_at(step, side)
         pair.plan("--when", LATER, code=None)
         if not pair.was_link_cut:
             break
-        pair.plan("--when", LATER, code=None)
-        assert sorted(task for task in pair.there.lines() if task.startswith(f"{name}/")) == [
-            f"{name}/touch-one",
-            f"{name}/touch-two",
-        ]
-        assert pair.get_tip(at=pair.atlas.home / name) == pair.get_tip()
-        assert list(pair.atlas.home.glob(f"{name}*")) == [pair.atlas.home / name]
+        assert_is_planned_once_after_cut(pair)
     assert step > 8

@@ -4,12 +4,12 @@ import json
 import os
 import pty
 import shutil
-import subprocess
 
 import pytest
 
 from tests.planned.night import git
 from tests.servers.test_screens import reply, window
+from tests.support.forking import preloaded
 from tests.support.polling import until
 
 __all__ = ["window"]
@@ -118,7 +118,7 @@ def merge_at_terminal(pair, answers):
     try:
         os.write(keyboard, answers.encode())
         command = [pair.night.machine.commands / "sot-tui", "--on", "atlas", "merge", "--passed"]
-        result = subprocess.run(command, cwd=pair.project, stdin=terminal, capture_output=True, text=True, check=False)
+        result = preloaded.run(command, cwd=pair.project, stdin=terminal, capture_output=True, text=True, check=False)
     finally:
         os.close(keyboard)
         os.close(terminal)
@@ -141,8 +141,8 @@ def test_copy_without_a_record_is_used_only_with_consent_and_a_moved_project_is_
     for selection in ("--passed", "shop/touch-one"):
         assert f"sotd moved {old} {pair.project}" in pair.merge(selection, code=1)
     sotd = pair.night.machine.commands / "sotd"
-    subprocess.run([sotd, "stop"], check=True)
-    subprocess.run([sotd, "moved", old, pair.project], check=True)
+    preloaded.run([sotd, "stop"], check=True)
+    preloaded.run([sotd, "moved", old, pair.project], check=True)
     pair.merge("--passed")
     assert pair.list_files() == {"one"}
 

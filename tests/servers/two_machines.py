@@ -11,8 +11,8 @@ from tests.support.forking import preloaded
 from tests.support.polling import until
 
 CUTS = [
-    ("reply", 1, 4),
-    ("request", 3, 4),
+    pytest.param("reply", 1, 4, marks=pytest.mark.stress),
+    pytest.param("request", 3, 4, marks=pytest.mark.stress),
     pytest.param("request", 1, 1, marks=[pytest.mark.torture, pytest.mark.daemon]),
     pytest.param("reply", 1, 1, marks=[pytest.mark.torture, pytest.mark.daemon]),
 ]
@@ -77,7 +77,9 @@ class TwoMachines:
         if not self.copy.exists():
             self.send_project()
         self.write_list(*names)
-        self.plan()
+        source = {"text": (self.project / "TODO.md").read_text(), "path": str(self.project / "TODO.md")}
+        planned = self.ask("plan_tasks", tasks=[], source=source)  # the command's preview costs two more connections
+        assert planned["good"], planned
         self.there.wait_for(**{f"touch-{name}": "passed" for name in names})
 
     def offer(self):
@@ -103,9 +105,12 @@ class TwoMachines:
     def get_tip(self, branch="main", at=None):
         return git(at or self.project, "rev-parse", branch).strip()
 
-    def cut_link_at(self, step, side):
-        """Break one connection at the `step`th request or transfer from now, and lose its `request` or its `reply`."""
-        (self.atlas.folder / "cut").write_text(f"{step} {side}")
+    def cut_link_at(self, step, side, containing=""):
+        """Break one connection at the `step`th request or transfer from now, and lose its `request` or its `reply`.
+
+        Only those that have the text `containing` are counted.
+        """
+        (self.atlas.folder / "cut").write_text(f"{step} {side} {containing}")
         script = Path(__file__).with_name("cutting_link.py")
         self.atlas.set_login(f'{sys.executable} -IS {script} {self.atlas.folder} "$1"')
 
