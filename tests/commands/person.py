@@ -1,11 +1,16 @@
 """Types commands at a real terminal."""
 
 import os
+import pty
 import re
 import shlex
+import termios
 from typing import NamedTuple
 
 import pexpect
+from pexpect.fdpexpect import fdspawn
+
+from tests.support.forking import preloaded
 
 
 class Typed(NamedTuple):
@@ -24,15 +29,19 @@ class Person:
         program, *words = shlex.split(line)
         environ = {**os.environ, "PAGER": "", "TERM": "xterm", **variables}
         environ.pop("COLUMNS", None)
-        path = str(self.commands / program)
-        child = pexpect.spawn(path, words, cwd=self.folder, env=environ, dimensions=(40, columns), timeout=120)
+        ours, theirs = pty.openpty()
+        termios.tcsetwinsize(theirs, (40, columns))
+        streams = dict.fromkeys(("stdin", "stdout", "stderr"), theirs)
+        command = [self.commands / program, *words]
+        process = preloaded.popen(command, cwd=self.folder, env=environ, start_new_session=True, **streams)
+        os.close(theirs)
         output = b""
-        while child.expect([pexpect.EOF, r"\[y/N\] "]):
-            output += child.before + child.after
-            child.sendline(answer)
-        output += child.before
-        child.close()
-        return Typed(child.exitstatus, re.sub(r"\x1b\[[\d;]*m", "", output.decode()).replace("\r\n", "\n"))
+        with fdspawn(ours, timeout=120) as terminal:
+            while terminal.expect([pexpect.EOF, r"\[y/N\] "]):
+                output += terminal.before + terminal.after
+                terminal.sendline(answer)
+            output += terminal.before
+        return Typed(process.wait(), re.sub(r"\x1b\[[\d;]*m", "", output.decode()).replace("\r\n", "\n"))
 
     def run(self, line, **options):
         """Run a command line that must succeed, and return its output."""

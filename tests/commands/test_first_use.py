@@ -8,11 +8,12 @@ import pytest
 from sot_tui import cli
 from sot_tui.manual import usage
 from sot_tui.setup import scripts
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
 from tests.support.second_machine import other_machines
 
 __all__ = ["other_machines"]
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), NO_PLUGIN]
 
 
 def list_examples(text):

@@ -8,9 +8,10 @@ import pytest
 from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.proposal_file import read_proposals
+from tests.planned.short_waits import SHORT_WAITS
 from tests.support.polling import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), *SHORT_WAITS]
 
 LIST = "- touch good\n- touch broken\n"
 ROBIN = r"""#!/usr/bin/env bash
@@ -43,6 +44,12 @@ class Proposer:
     def propose(self, text=LIST, options=""):
         self.night.machine.write("list.md", text)
         return self.run(f"sot-tui plan ~/list.md {options}")
+
+    def assert_only_a_person_may(self, *commands):
+        """Have the agent try these subcommands, all in one turn."""
+        outputs = self.run("; echo ===; ".join(f"sot-tui {command}" for command in commands)).split("===\n")
+        for command, output in zip(commands, outputs, strict=True):
+            assert "only a person may do this" in output, command
 
     def read_mail(self):
         inbox = self.night.machine.folder / "comm/inbox/shop-box.jsonl"
@@ -127,13 +134,13 @@ def test_proposed_agent_that_is_guarded_less_is_warned_of_in_the_plan_and_before
 
 
 def test_agent_cannot_approve_or_choose_what_is_the_users(night, proposer):
-    for options in ("--yes", "--mode sandbox", "--tries 9", "--time-limit none", "--commands", "-- --model x", "/tmp"):
-        assert "only a person may do this" in proposer.propose(options=options)
+    night.machine.write("list.md", LIST)
+    choices = ("--yes", "--mode sandbox", "--tries 9", "--time-limit none", "--commands", "-- --model x", "/tmp")
+    proposer.assert_only_a_person_may(*(f"plan ~/list.md {options}" for options in choices))
     assert "invisible character U+200B" in proposer.propose("- touch a\u200b\n")
     assert not list_proposals()
     proposer.propose()
-    for command in ("plan @shop", "accept shop", "reject shop", "spawn --tasks ~/list.md --yes"):
-        assert "only a person may do this" in proposer.run(f"sot-tui {command}")
+    proposer.assert_only_a_person_may("plan @shop", "accept shop", "reject shop", "spawn --tasks ~/list.md --yes")
     assert [proposal.is_open for proposal in list_proposals()] == [True]
     assert night.states() == {}
 

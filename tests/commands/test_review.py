@@ -1,14 +1,15 @@
 """A list from its plan to its landing, with commands alone."""
 
 import json
-import subprocess
 
 import pytest
 
 from tests.planned.night import git
+from tests.planned.short_waits import NO_PLUGIN
+from tests.support.forking import preloaded
 from tests.support.polling import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), NO_PLUGIN]
 
 
 @pytest.fixture
@@ -98,7 +99,7 @@ def test_short_name_is_completed_and_despawn_gives_the_full_one(night, person):
 def test_piped_show_prints_only_an_agents_last_answer(night, person):
     person.run("sot-tui spawn")
     command = [night.machine.commands / "sot-tui", "show", "shop"]
-    before = subprocess.run(command, capture_output=True, text=True, check=False)
+    before = preloaded.run(command, capture_output=True, text=True, check=False)
     assert (before.returncode, before.stdout) == (1, "")
     person.run("sot-tui prompt shop true")
-    until(lambda: subprocess.run(command, capture_output=True, text=True, check=False).stdout == "All done.\n")
+    until(lambda: preloaded.run(command, capture_output=True, text=True, check=False).stdout == "All done.\n")

@@ -5,6 +5,7 @@ import pytest
 from sot_tui.work import changes
 from tests.merges.decisions.people import User, list_files, read_phases, start_chain
 from tests.planned.night import Night
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
@@ -63,6 +64,7 @@ def test_accepted_follower_is_not_merged_into_the_task_before_it(project, user):
     assert list_files(project) == ["a", "b", "late"]
 
 
+@NO_PLUGIN
 def test_landing_removes_accepted_tasks_without_changes_and_leaves_other_projects_alone(machine):
     night = Night(machine)
     night.use_script_with_conversation()

@@ -6,9 +6,10 @@ from tests.commands.person import Person
 from tests.compat.packed_home import wait_for_phases
 from tests.merges.queue_driver import wait_for_batch
 from tests.planned.night import Night, git
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
 WORK = "touch a b c; git add a; git commit -m One; git add b; git commit -m Two"
 REPORT = "SITREP: Done. Parsed `quince. 1` as a rate. The tests pass."

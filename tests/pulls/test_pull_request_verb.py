@@ -8,6 +8,7 @@ import pytest
 
 from sot_tui.work.pulls import feedback
 from tests.planned.night import Night
+from tests.planned.short_waits import NO_PLUGIN
 from tests.pulls.local_github import job_log
 from tests.support.polling import until
 
@@ -183,6 +184,7 @@ def test_quoting_marks_every_line_and_shows_escapes_and_invisible_characters():
 
 
 @pytest.mark.parametrize(("options", "body"), [((), "All done."), (("--yes",), "")])
+@NO_PLUGIN
 def test_conversation_is_quoted_only_if_the_user_is_asked_first(shop, github, machine, options, body):
     night = Night(machine)
     night.use_script_with_conversation()

@@ -7,7 +7,10 @@ import pytest
 from sot_tui.engine.planned.trials import script
 from sot_tui.engine.prompts import worker
 from tests.planned.night import GATE, find_trial_warning, git
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
+
+pytestmark = NO_PLUGIN
 
 
 def list_remains(night):
