@@ -203,13 +203,13 @@ def test_clean_removes_the_folder_and_branch_if_the_work_is_in_its_base(repo: Re
 
 
 def test_clean_keeps_a_worktree_whole_if_anything_could_be_lost(repo: Repository) -> None:
+    def read_all_worktrees() -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in repo.tree("changed").parent.rglob("*") if path.is_file()}
+
     def kept(name: str, why: str) -> None:
-        before = {path: path.read_bytes() for path in repo.tree(name).rglob("*") if path.is_file()}
         out, _ = repo.run("worktree-clean", name, code=1)
         assert why in out, out
-        assert {path: path.read_bytes() for path in repo.tree(name).rglob("*") if path.is_file()} == before
-        repo.run("worktree-clean")
-        assert {path: path.read_bytes() for path in repo.tree(name).rglob("*") if path.is_file()} == before
+        assert read_all_worktrees() == before
 
     (repo.worked("changed") / "one").write_text("mine\n")
     (repo.worked("untracked") / "notes").write_text("mine\n")
@@ -221,6 +221,7 @@ def test_clean_keeps_a_worktree_whole_if_anything_could_be_lost(repo: Repository
     repo.git("update-index", "--assume-unchanged", "one", at=hidden)
     (hidden / "one").write_text("mine\n")
     repo.git("worktree", "add", "--quiet", "-b", "wt/theirs", str(repo.tree("theirs")))
+    before = read_all_worktrees()
     kept("changed", "1 file is not committed")
     kept("untracked", "1 file is not committed")
     kept("ignored", "1 ignored path would be deleted")
@@ -229,7 +230,7 @@ def test_clean_keeps_a_worktree_whole_if_anything_could_be_lost(repo: Repository
     kept("hidden", "git was told not to look at 1 of its files")
     kept("theirs", "it was not made by worktree-new")
     assert "it is not on the branch it was made with" in repo.run("worktree-clean")[0]
-    assert repo.tree("detached").exists()
+    assert read_all_worktrees() == before
     repo.run("worktree-clean", "--ignored", "ignored")
     assert not repo.tree("ignored").exists()
 
