@@ -20,6 +20,7 @@ from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.planning import plan_merge
 from tests.merges import queue_driver
 from tests.merges.project import land_in_process, plan_task
+from tests.merges.sweeps import sweep
 from tests.support.programs import skip_for_missing
 
 LOG = "# Changelog\n\n## Unreleased\n\n{}- Old\n\n## 1.0\n\n- First\n"
@@ -307,7 +308,9 @@ def test_main_keeps_its_first_parent_line_if_the_branch_has_merged_main(project)
 
 
 @pytest.mark.usefixtures("runs")
-@pytest.mark.parametrize("moment", ["*pack-objects*", "*--no-overwrite-ignore*", "*'worktree remove'*"])
+@sweep(
+    moment=["*pack-objects*", "*--no-overwrite-ignore*", "*'worktree remove'*"], in_gate=[("*--no-overwrite-ignore*",)]
+)
 def test_each_task_lands_once_if_the_queue_is_killed_during_a_landing(project, machine, monkeypatch, moment):
     for name, files in {"a": None, "b": {"bad": "x"}, "c": None}.items():
         project.write(project.agent(name, files), {f"{name}-rest": "x"})

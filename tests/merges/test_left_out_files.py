@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.merges.sweeps import sweep
 from tests.merges.test_merge_queue_dialog import mark_and_plan, sees
 from tests.support.screens.real_engine import joined_dashboard
 
@@ -23,7 +24,7 @@ async def reopen_merge_dialog(opened):
     await opened.pilot.press("M")
 
 
-@pytest.mark.parametrize("size", [(80, 24), (50, 20)])
+@sweep(size=[(80, 24), (50, 20)], in_gate=[((50, 20),)])
 async def test_dialog_says_how_to_include_a_file_that_the_failed_check_lacked(project, worktree, comm_home, size):
     project.write(worktree, {"pay.txt": "fixed\n"})
     async with joined_dashboard(comm_home, size) as opened:

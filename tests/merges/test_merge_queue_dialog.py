@@ -5,11 +5,12 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.work import changes
+from tests.merges.sweeps import over_socket_in_gate
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.merge_scene import MergeScene
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
 
 __all__ = ["either_transport"]
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
@@ -33,7 +34,7 @@ def states(opened):
     return [merge.state for merge in opened.fleet.merges.values()]
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_seven_of_ten_branches_land_if_two_conflict_and_one_fails_in_combination(project, comm_home):
     project.save(project.work, {"api": "total\n", "left": "0\n", "right": "0\n"})
     work = {f"b{number}": {f"file{number}": "x\n"} for number in range(10)}
@@ -76,7 +77,7 @@ async def test_seven_of_ten_branches_land_if_two_conflict_and_one_fails_in_combi
     assert project.git("branch", "--list", "wt/*", "--format=%(refname:short)").split() == ["wt/b1", "wt/b5", "wt/b7"]
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_running_check_shows_its_output_leaves_the_list_usable_and_can_be_cancelled(project, comm_home):
     project.agent("a", {"same": "a\n"})
     project.agent("b", {"same": "b\n"})
@@ -118,7 +119,7 @@ async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_hom
         await sees(opened, "Merge wt/b into main", "Queued Already in the merge queue: a")
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_undo_takes_back_leftovers_that_were_committed_and_rebased_onto_another_target(project, comm_home):
     project.write(project.agent("a"), {"forgotten": "x\n"})
     project.git("switch", "-qc", "release")
@@ -184,7 +185,7 @@ async def test_conflicts_are_unknown_if_uncommitted_work_is_too_large_to_try(pro
         assert "None" not in opened.screen_text()
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_cursor_stays_on_the_only_failure_after_it_is_handed_back(project, comm_home):
     project.agent("a", {"bad": "x\n"})
     project.agent("b")

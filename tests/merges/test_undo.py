@@ -15,6 +15,7 @@ from sot_tui.work.merges import fast_forward, records, uncommitted, undo
 from sot_tui.work.working_copy import setup_command
 from tests.merges.prepared import build_task, raising
 from tests.merges.project import LONG_AGO, land_in_process, plan_task
+from tests.merges.sweeps import sweep
 from tests.support.git_3 import needs_ref_files
 
 
@@ -112,8 +113,7 @@ def test_undo_description_gives_the_local_time_and_how_to_resume_the_agent(proje
     assert "are back. An ended agent can be resumed from the history" in run_undo(project)
 
 
-@pytest.mark.parametrize("method", ["--merge", "--squash"])
-@pytest.mark.parametrize("first", ["a", "ab"])
+@sweep(method=["--merge", "--squash"], first=["a", "ab"], in_gate=[("--merge", "a"), ("--squash", "ab")])
 @pytest.mark.e2e
 def test_undo_restacks_a_task_and_its_follower_so_that_they_land_as_one(project, method, first):
     def land(names):

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import subprocess
 import time
 
 import pytest
@@ -16,7 +15,9 @@ from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.reviews.values import ReviewComment
 from sot_tui.work.working_copy import approval
 from tests.compat.packed_home import read_fleet_field
+from tests.merges.sweeps import sweep
 from tests.planned.night import GATE, git
+from tests.support.forking import preloaded
 from tests.support.polling import until
 
 pytestmark = pytest.mark.e2e
@@ -47,13 +48,13 @@ def decide(night, command, name):
 
 def run_sotd(night, *args, **environ):
     command = [night.machine.commands / "sotd", *args]
-    result = subprocess.run(command, capture_output=True, text=True, check=False, env=os.environ | environ)
+    result = preloaded.run(command, capture_output=True, text=True, check=False, env=os.environ | environ)
     return result.returncode, result.stdout + result.stderr
 
 
 def read_doctors_steps(night):
     command = [night.machine.commands / "sot-tui", "doctor", "--json"]
-    report = subprocess.run(command, cwd=night.project, capture_output=True, check=False).stdout
+    report = preloaded.run(command, cwd=night.project, capture_output=True, check=False).stdout
     return [finding["step"] for finding in json.loads(report)["findings"] if finding["what"] == "left behind"]
 
 
@@ -129,7 +130,7 @@ def test_rejection_outlasts_a_question_and_ends_with_a_change(night):
 
 
 @pytest.mark.as_user
-@pytest.mark.parametrize("with_worktrees", [False, True])
+@sweep(with_worktrees=[False, True], in_gate=[(True,)])
 def test_moved_project_names_one_step_after_which_all_is_as_before(night, with_worktrees):
     night.allow(3)
     night.plan_list(LIST, "--yes")

@@ -9,6 +9,7 @@ import pytest
 from sot_tui.pulls.values import CombinedTask
 from sot_tui.work.pulls.combined import links, text
 from tests.merges.queue_driver import read_merges, restart_after_kill, wait_for_batch
+from tests.merges.sweeps import sweep
 from tests.pulls.local_gitea import gitea
 from tests.pulls.local_github import git, let_a_minute_pass
 from tests.support.polling import until
@@ -55,22 +56,24 @@ def list_task_branches(project):
     return project.git("branch", "--list", "wt/*", "--format=%(refname:short)").split()
 
 
-def wait_until_cleaned_up(project, machine):
+def wait_until_cleaned_up(project, machine, names):
     until(lambda: not any(merge["request_branch"] for merge in read_merges(machine)), secs=300)
     assert {merge["text"] for merge in read_merges(machine)} == {
         "Merged into origin/main by its pull request. Removed its worktree and branch"
     }
     assert list_task_branches(project) == []
-    assert len(project.git("for-each-ref", "refs/sot-tui/merged").splitlines()) == len(TWENTY)
+    assert len(project.git("for-each-ref", "refs/sot-tui/merged").splitlines()) == len(names)
 
 
 @pytest.mark.timeout(900)
-def test_twenty_tasks_go_to_github_with_one_check_and_are_cleaned_up_after_its_squash(
-    github, project, machine, tmp_path
+@sweep(count=[3, 20], in_gate=[(3,)])
+def test_tasks_go_to_github_with_one_check_and_are_cleaned_up_after_its_squash(
+    github, project, machine, tmp_path, count
 ):
+    names = TWENTY[:count]
     project.save(project.work, {"CHANGELOG.md": CHANGELOG})
     github.publish(project.work)
-    add_tasks(project, TWENTY)
+    add_tasks(project, names)
     checked = count_checks(project, tmp_path)
     colleague = clone_for_colleague(project, tmp_path)
     project.save(colleague, {"CHANGELOG.md": f"{CHANGELOG}- Add invoices\n"})
@@ -78,18 +81,18 @@ def test_twenty_tasks_go_to_github_with_one_check_and_are_cleaned_up_after_its_s
     main = project.tip("main")
     machine.start()
 
-    assert send_through_queue(machine, TWENTY) == "Opened a pull request: http://github.localhost/acme/shop/pull/1"
+    assert send_through_queue(machine, names) == "Opened a pull request: http://github.localhost/acme/shop/pull/1"
 
     (pull,) = github.pulls
     assert checked() == [project.tip(f"{github.tip(pull.branch)}^{{tree}}")]
-    assert project.tip(f"{github.tip(pull.branch)}~20") == github.tip("main")
-    assert (pull.title.endswith(", and 19 more"), pull.body.count("### ")) == (True, 20)
+    assert project.tip(f"{github.tip(pull.branch)}~{count}") == github.tip("main")
+    assert (pull.title.endswith(f", and {count - 1} more"), pull.body.count("### ")) == (True, count)
     assert project.tip("main") == main
-    assert list(read_phases(project).values()).count("landing") == 20
+    assert list(read_phases(project).values()).count("landing") == count
 
     github.squash(pull)
     let_a_minute_pass()
-    wait_until_cleaned_up(project, machine)
+    wait_until_cleaned_up(project, machine, names)
 
 
 @pytest.mark.timeout(900)
@@ -121,7 +124,7 @@ def test_twenty_tasks_reach_a_protected_main_on_gitea_while_a_colleague_works(gi
     colleague_adds("later", "x\n")
     gitea.open_and_squash(branch, title, body)
     restart_after_kill(machine)  # a new engine looks at once, and not only after a minute
-    wait_until_cleaned_up(project, machine)
+    wait_until_cleaned_up(project, machine, TWENTY)
     assert project.git("show", "origin/main:CHANGELOG.md").count("- Add ") == 21
 
 

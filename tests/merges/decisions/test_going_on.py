@@ -12,10 +12,12 @@ from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
 from tests.merges.decisions.test_screens import open_on_idle_agents, press_on, see, wait_for_cause
 from tests.merges.project import LONG_AGO, files_in
+from tests.merges.sweeps import over_socket_in_gate, sweep
 from tests.support.screens.mail_fixtures import read_inbox
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
 
 __all__ = ["either_transport"]
+METHODS = ["--merge", "--squash", "--rebase"]
 either_state = pytest.mark.parametrize("commits", [True, False], ids=["committed", "uncommitted"])
 
 
@@ -55,8 +57,7 @@ def forecast(project, names):
     return {name: [item.branch for item in forecasts[str(project.tree(name))].conflicts] for name in names}
 
 
-@either_state
-@pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])
+@sweep(commits=[True, False], method=METHODS, in_gate=[(False, "--merge"), (True, "--squash")])
 def test_picking_several_chains_them_and_all_land_together(project, user, commits, method):
     start_siblings(project, "abc", commits=commits)
     user.accept("a", "b")
@@ -71,7 +72,7 @@ def test_picking_several_chains_them_and_all_land_together(project, user, commit
     assert len(project.git("log", "--first-parent", "--format=%s", "main", "--", "a", "b", "c").splitlines()) == 3
 
 
-@either_state
+@sweep(commits=[True, False], in_gate=[(False,)])
 def test_follower_keeps_the_task_below_it(project, user, commits):
     start_chain(project, "ac", commits=commits)
     start_siblings(project, "b", commits=commits)
@@ -80,15 +81,13 @@ def test_follower_keeps_the_task_below_it(project, user, commits):
     assert list_folder(project, "c") == ["a", "b", "c"]
 
 
-@either_state
-@pytest.mark.parametrize(
-    ("picked", "without", "bases"),
-    [("", "b", ["main", "wt/a", "wt/a"]), ("", "a", ["main", "main", "wt/b"]), ("d", "ab", ["main", "wt/a", "wt/d"])],
-)
-def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits, picked, without, bases):
+@sweep(commits=[True, False], without=["a", "b", "ab"], in_gate=[(True, "a"), (False, "b"), (True, "ab")])
+def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits, without):
+    picked = "d" if without == "ab" else ""
+    bases = {"a": ["main", "main", "wt/b"], "b": ["main", "wt/a", "wt/a"], "ab": ["main", "wt/a", "wt/d"]}[without]
     start_chain(project, "abc", commits=commits)
-    start_siblings(project, "d", commits=commits)
-    user.accept("a", "b", "c", "d")
+    start_siblings(project, picked, commits=commits)
+    user.accept(*"abc", *picked)
     result = user.go_on("c", *picked, without=list(without))
     assert bool(result["send_back"]) == bool(picked)
     assert [read_base(project, name) for name in "abc"] == bases
@@ -99,8 +98,7 @@ def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits,
     assert list_files(project) == kept
 
 
-@either_state
-@pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])
+@sweep(commits=[True, False], method=METHODS, in_gate=[(True, "--merge"), (False, "--rebase")])
 def test_follower_does_not_bring_back_the_work_that_was_given_up_below_it(project, user, commits, method):
     start_chain(project, "abc", commits=commits)
     user.accept("b", "c")
@@ -125,20 +123,8 @@ def test_newer_commits_of_the_target_stay_in_the_moved_task(project, user):
     assert [file.path for file in changes.read_git_snapshot(str(project.tree("b"))).files] == ["b"]
 
 
-@pytest.mark.parametrize(
-    ("task", "picked", "reason"),
-    [
-        ("a", "a", "circle"),
-        ("a", "b", "wt/b builds on wt/a, so that would make a circle"),
-        ("a", "cb", "circle"),
-        ("a", "cd", "wt/d was rejected"),
-        ("a", "e", "wt/e is to land on develop, and not on main"),
-        ("a", "", "Name at least one"),
-        ("c", "a", "wt/c has been pushed"),
-    ],
-)
 @pytest.mark.usefixtures("colleague")
-def test_refusal_changes_nothing(project, user, task, picked, reason):
+def test_refusal_changes_nothing(project, user):
     start_chain(project, "ab")
     start_siblings(project, "cd")
     project.git("push", "-qu", "origin", "wt/c")
@@ -148,11 +134,20 @@ def test_refusal_changes_nothing(project, user, task, picked, reason):
     project.save(project.tree("e"), {"e": "e\n"})
     user.reject("d")
     before = project.git("for-each-ref", "refs/heads"), files_in(project.tree("a").parent)
-    assert reason in user.go_on(task, *picked)["fault"]
-    assert (project.git("for-each-ref", "refs/heads"), files_in(project.tree("a").parent)) == before
+    for task, picked, reason in (
+        ("a", "a", "circle"),
+        ("a", "b", "wt/b builds on wt/a, so that would make a circle"),
+        ("a", "cb", "circle"),
+        ("a", "cd", "wt/d was rejected"),
+        ("a", "e", "wt/e is to land on develop, and not on main"),
+        ("a", "", "Name at least one"),
+        ("c", "a", "wt/c has been pushed"),
+    ):
+        assert reason in user.go_on(task, *picked)["fault"]
+        assert (project.git("for-each-ref", "refs/heads"), files_in(project.tree("a").parent)) == before, reason
 
 
-@either_state
+@sweep(commits=[True, False], in_gate=[(False,)])
 def test_conflict_changes_nothing_until_the_agent_has_resolved_it(project, user, commits):
     start_rivals(project, commits=commits)
     prompt = user.go_on("b", "a")["send_back"]["prompt"]
@@ -207,7 +202,7 @@ def test_task_that_is_left_out_names_its_sibling(project, how):
     assert "conflicts with main" not in output
 
 
-@over_both_transports
+@over_socket_in_gate
 @pytest.mark.usefixtures("forked_subprocesses")
 async def test_round_proposes_the_rival_and_lets_the_user_tick_others(project, comm_home):
     start_rivals(project, commits=False)

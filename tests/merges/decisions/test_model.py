@@ -54,6 +54,8 @@ STEPS = {
 }
 LOCAL_STEPS = STEPS | {"merge_by_hand": 3, "rename_target": 1}
 REQUEST_STEPS = STEPS | {"land": 6, "change_branch": 5, "end_request": 2}
+GATE_SEEDS = (4, 5)
+"""One lands locally and one through pull requests. Together they draw every step that the first six seeds do."""
 
 
 @dataclass(eq=False)
@@ -405,10 +407,11 @@ class World:
         self.assert_allowed(arrived)
         assert self.colleagues_lines <= arrived | self.read_request(), "a colleague's line is lost"
         phases = read_phases(self.project)
+        kept = self.read_kept_lines()
         for task in self.tasks:
             if task not in self.open_tasks or phases.get(task.name) == "landed":
                 assert task.lines <= arrived, "a task counts as landed, and the target lacks it"
-            assert task.kept <= arrived | self.read_kept_lines(), "a line of a finished turn has no ref"
+            assert task.kept <= arrived | kept, "a line of a finished turn has no ref"
             state = read_plan(self.project, task.name)
             assert state, "a task would be planned again"
             assert state == "merged" or task in self.open_tasks, "a landed task is not known as such"
@@ -430,7 +433,12 @@ class World:
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(6, 300))]
+    "seed",
+    [
+        *GATE_SEEDS,
+        *(pytest.param(seed, marks=pytest.mark.stress) for seed in range(6) if seed not in GATE_SEEDS),
+        *(pytest.param(seed, marks=pytest.mark.torture) for seed in range(6, 300)),
+    ],
 )
 @pytest.mark.timeout(900)
 def test_exactly_the_accepted_lines_land_and_no_line_of_a_colleague_is_lost(project, machine, user, tmp_path, seed):

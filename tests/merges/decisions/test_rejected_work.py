@@ -7,6 +7,7 @@ import pytest
 
 from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
 from tests.merges.project import land_in_process, plan_task
+from tests.merges.sweeps import sweep
 from tests.support.polling import until
 
 CHANGELOG = "# Changelog\n\n## Unreleased\n\n- Old\n"
@@ -100,7 +101,7 @@ def test_move_does_not_overwrite_an_ignored_file(project, user):
     assert (project.tree("b") / "data.o").read_text() == "mine\n"
 
 
-@pytest.mark.parametrize("commits", [True, False])
+@sweep(commits=[True, False], in_gate=[(False,)])
 def test_change_that_does_not_apply_goes_to_its_agent_with_a_command_that_works(project, user, commits):
     start_chain(project, "ab", commits=commits)
     folder = start_task(project, "c", "b")

@@ -8,9 +8,10 @@ import pytest
 from sot_tui.fleet.lifecycle.phases import Cause
 from tests.merges.decisions.people import list_files, start_chain
 from tests.merges.project import LONG_AGO
+from tests.merges.sweeps import over_socket_in_gate
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.real_engine import joined_dashboard
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
 
 __all__ = ["either_transport"]
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
@@ -41,7 +42,7 @@ async def press_on(opened, name, key):
     await opened.pilot.press(key)
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_middle_of_a_chain_is_rejected_and_the_others_land_in_seven_keys(project, comm_home):
     project.git("config", "sot-tui.check", "true")
     start_chain(project, "abc", commits=False)
@@ -80,7 +81,7 @@ async def test_dialog_names_a_late_file_and_opens_the_review(project, comm_home)
         await see(opened, "1 task to merge")
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_conflict_and_then_an_unfinished_merge_need_the_user_and_go_back_with_one_key(project, comm_home):
     folder = project.agent("a")
     async with open_on_idle_agents(project, comm_home) as opened:
