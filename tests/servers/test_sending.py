@@ -212,10 +212,13 @@ def assert_is_planned_once_after_cut(pair):
 
 
 @pytest.mark.guard
-@pytest.mark.parametrize(("step", "command"), [(1, "create_copy"), (1, "receive_branch"), (2, "plan_tasks")])
-def test_list_is_planned_once_if_the_reply_to_a_change_is_lost(pair, step, command):
+@pytest.mark.parametrize(
+    ("step", "side", "containing"),
+    [(1, "reply", "create_copy"), (1, "request", "receive-pack"), (2, "reply", "plan_tasks")],
+)
+def test_list_is_planned_once_if_the_link_is_cut_at_a_change(pair, step, side, containing):
     pair.write_list("one", "two")
-    pair.cut_link_at(step, "reply", command)  # the first `plan_tasks` is the preview
+    pair.cut_link_at(step, side, containing)  # the first `plan_tasks` is the preview
     pair.plan("--when", LATER, code=None)
     assert pair.was_link_cut
     assert_is_planned_once_after_cut(pair)
