@@ -39,6 +39,8 @@ if git_3.SWITCH in os.environ:
     os.environ["PATH"] = git_3.build_path_with_git_3()
 _FIRST_VARIABLES = {*os.environ, "PYTEST_CURRENT_TEST"}
 
+from tests.support.forking.process import WORKER_STARTER, build_forking_subprocess  # noqa: E402  (reads the variables)
+
 pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs
 
 # No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI's
@@ -158,6 +160,13 @@ def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
             monkeypatch.setattr(module, name, secs)
             waits.append((module.__name__, name, secs))
     return waits
+
+
+@pytest.fixture(autouse=True)
+def forked_workers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fork the workers of an engine that runs in the test's process."""
+    if not request.node.get_closest_marker("live"):
+        monkeypatch.setattr(f"{WORKER_STARTER}.subprocess", build_forking_subprocess())
 
 
 @pytest.fixture

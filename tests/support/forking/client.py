@@ -1,7 +1,6 @@
 """Starts the fork servers of this test process, and sends them requests."""
 
 import atexit
-import functools
 import json
 import os
 import socket
@@ -17,6 +16,7 @@ _READ_AT_START = {"commands": ("PYTHON", "LD_"), "dashboard": ("PYTHON", "LD_", 
 _FIRST_ENVIRON = dict(os.environ)
 """Read before any test runs, because a server outlives the test that starts it."""
 _start_lock = threading.Lock()
+_servers = {}
 
 
 def find_server(kind, environ):
@@ -29,7 +29,14 @@ def find_server(kind, environ):
     ):
         return None
     with _start_lock:
-        return _start_server(kind)
+        if kind not in _servers:
+            _servers[kind] = _start_server(kind)
+        return _servers[kind]
+
+
+def use_running_server(kind, server):
+    """Send this process's requests to the server that forked it, instead of starting another."""
+    _servers[kind] = server
 
 
 def request_fork(server, streams, **request):
@@ -45,7 +52,6 @@ def _select_startup_variables(kind, environ):
     return {name: value for name, value in environ.items() if name.startswith(_READ_AT_START[kind])}
 
 
-@functools.cache
 def _start_server(kind):
     """Return the new server's socket, or None if this kernel lacks what it needs."""
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)

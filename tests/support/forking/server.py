@@ -1,6 +1,6 @@
 """The fork server behind `preloaded.py` and `dashboard.py`: imports the product once, and forks for each request.
 
-Requests arrive on standard input, a socket, until that is closed. With the argument `dashboard`, it imports the
+Requests arrive on standard input, a socket, until that is closed. Forked daemons send theirs on another socket. With the argument `dashboard`, it imports the
 dashboard instead of the commands and the daemon. The two are kept apart because a larger process forks more slowly.
 """
 
@@ -25,9 +25,12 @@ from pathlib import Path
 
 MAIN_MODULES = (
     "sot_tui.engine.checks.worker",
+    "sot_tui.engine.git.reviewer_worker",
     "sot_tui.engine.merges.worker",
     "sot_tui.engine.pulls.worker",
     "sot_tui.engine.rows.capsule",
+    "sot_tui.engine.servers.copy_check_worker",
+    "sot_tui.engine.servers.worker",
 )
 MAX_REQUEST_BYTES = 100_000
 _LATE_LIBRARIES = ("watchfiles",)
@@ -76,6 +79,7 @@ def _import_commands_and_daemon():
     package = Path(importlib.import_module("sot_tui.sotd").__file__).parent
     for file in (package / "cli.py", *(f for name in _COMMAND_PACKAGES for f in (package / name).rglob("[a-z]*.py"))):
         importlib.import_module(".".join(file.relative_to(package.parent).with_suffix("").parts))
+    importlib.import_module("tests.support.forking.process")
 
 
 def _import_dashboard():
@@ -93,19 +97,19 @@ def _enter_namespaces(pid, *kinds):
                 raise OSError(ctypes.get_errno(), f"setns({kind}) failed")
 
 
-def _serve(server):
+def _serve(from_tests, from_daemons):
     """Fork for each request, and report each exit code. Return only in a fork, with the request and descriptors."""
     children = {}
     while True:
-        for ready in select.select([server, *children], [], [])[0]:
-            if ready is not server:
+        for ready in select.select([from_tests, from_daemons, *children], [], [])[0]:
+            if ready in children:
                 pid, status = children.pop(ready)
                 with suppress(BrokenPipeError, ConnectionResetError):
                     os.write(status, b"exit %d" % os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
                 os.close(status)
                 os.close(ready)
                 continue
-            message, descriptors, _, _ = socket.recv_fds(server, MAX_REQUEST_BYTES, 4)
+            message, descriptors, _, _ = socket.recv_fds(ready, MAX_REQUEST_BYTES, 4)
             if not message:
                 os._exit(0)
             request = json.loads(message)
@@ -113,7 +117,8 @@ def _serve(server):
                 _enter_namespaces(request["namespaces_of"], "pid")
             pid = os.fork()
             if not pid:
-                server.close()
+                from_tests.close()
+                from_daemons.close()
                 for pidfd, (_, status) in children.items():
                     os.close(pidfd)
                     os.close(status)
@@ -197,6 +202,15 @@ def _take_on_identity(request, descriptors):
     os.close(status)
 
 
+def _let_daemon_fork(server):
+    """Make this daemon ask the server for its workers and terminal hosts."""
+    from tests.support.forking import client, process
+
+    client.use_running_server("commands", server)
+    for module in (process.WORKER_STARTER, process.CAPSULE_STARTER):
+        sys.modules[module].subprocess = process.build_forking_subprocess()
+
+
 def _run_program(program, argv):
     """Run one of our commands, `python -m MODULE` or `python SCRIPT`, and return its exit code."""
     if program != sys.executable:
@@ -231,9 +245,15 @@ def _main():
     for module in _LATE_LIBRARIES:
         importlib.import_module(module)
     gc.freeze()
-    server = socket.socket(fileno=os.dup(0))
-    server.send(b"!")
-    request, descriptors = _serve(server)
+    from_tests = socket.socket(fileno=os.dup(0))
+    from_daemons, to_server = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    from_tests.send(b"!")
+    request, descriptors = _serve(from_tests, from_daemons)
+    # The children of a daemon in other namespaces must inherit those.
+    if request["program"].endswith("/sotd") and not request.get("namespaces_of"):
+        _let_daemon_fork(to_server)
+    else:
+        to_server.close()
     _take_on_identity(request, descriptors)
     for module, name, secs in request.get("waits", ()):
         setattr(sys.modules[module], name, secs)
