@@ -39,7 +39,7 @@ if git_3.SWITCH in os.environ:
     os.environ["PATH"] = git_3.build_path_with_git_3()
 _FIRST_VARIABLES = {*os.environ, "PYTEST_CURRENT_TEST"}
 
-from tests.support.forking.process import WORKER_STARTER, build_forking_subprocess  # noqa: E402  (reads the variables)
+from tests.support.forking import process as forked_process  # noqa: E402  (it reads the variables that are set above)
 
 pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs
 
@@ -164,9 +164,11 @@ def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
 
 @pytest.fixture(autouse=True)
 def forked_workers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Fork the workers of an engine that runs in the test's process."""
-    if not request.node.get_closest_marker("live"):
-        monkeypatch.setattr(f"{WORKER_STARTER}.subprocess", build_forking_subprocess())
+    """Let engines fork their workers in the gate. The tests that only the hunt runs start them as the product does."""
+    if any(marker.name in {"hunt", "torture", "live"} for marker in request.node.iter_markers()):
+        monkeypatch.setattr(forked_process, "DAEMONS_FORK", False)
+    else:
+        monkeypatch.setattr(f"{forked_process.WORKER_STARTER}.subprocess", forked_process.build_forking_subprocess())
 
 
 @pytest.fixture

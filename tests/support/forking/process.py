@@ -1,4 +1,7 @@
-"""A `subprocess.Popen` whose process is a fork of the `commands` server. Forked daemons use it too, so no pytest here."""
+"""A `subprocess.Popen` whose process is a fork of the `commands` server.
+
+Forked daemons use it too, so it must not import pytest.
+"""
 
 import json
 import os
@@ -17,6 +20,8 @@ from tests.support.forking.server import MAIN_MODULES, MAX_REQUEST_BYTES
 COMMANDS = Path(sys.executable).parent
 WORKER_STARTER = "sot_tui.engine.jobs.worker_process"
 CAPSULE_STARTER = "sot_tui.engine.terminals.capsule.capsule_start"
+DAEMONS_FORK = True
+"""Whether a forked daemon forks its workers and terminal hosts. `tests/conftest.py` turns it off for the hunt."""
 _SUPPORTED_OPTIONS = {"executable", "cwd", "env", "stdin", "stdout", "stderr", "text", "bufsize", "start_new_session"}
 
 
@@ -68,6 +73,7 @@ class ForkedProcess(subprocess.Popen):
             "cwd": os.path.abspath(options.get("cwd") or "."),
             "env": dict(os.environ if options.get("env") is None else options["env"]),
             "new_session": options.get("start_new_session", False),
+            "daemon_forks": DAEMONS_FORK,
         }
         super().__init__(argv, **options)
 

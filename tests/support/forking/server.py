@@ -1,7 +1,8 @@
 """The fork server behind `preloaded.py` and `dashboard.py`: imports the product once, and forks for each request.
 
-Requests arrive on standard input, a socket, until that is closed. Forked daemons send theirs on another socket. With the argument `dashboard`, it imports the
-dashboard instead of the commands and the daemon. The two are kept apart because a larger process forks more slowly.
+Requests arrive on standard input, a socket, until that is closed. Forked daemons send theirs on another socket.
+With the argument `dashboard`, it imports the dashboard instead of the commands and the daemon. The two are kept apart
+because a larger process forks more slowly.
 """
 
 import atexit
@@ -250,7 +251,7 @@ def _main():
     from_tests.send(b"!")
     request, descriptors = _serve(from_tests, from_daemons)
     # The children of a daemon in other namespaces must inherit those.
-    if request["program"].endswith("/sotd") and not request.get("namespaces_of"):
+    if request["program"].endswith("/sotd") and request["daemon_forks"] and not request.get("namespaces_of"):
         _let_daemon_fork(to_server)
     else:
         to_server.close()
