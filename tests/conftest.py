@@ -39,6 +39,8 @@ if git_3.SWITCH in os.environ:
     os.environ["PATH"] = git_3.build_path_with_git_3()
 _FIRST_VARIABLES = {*os.environ, "PYTEST_CURRENT_TEST"}
 
+from tests.support.forking import process as forked_process  # noqa: E402  (it reads the variables that are set above)
+
 pytest.register_assert_rewrite("tests.support.screens.pictures")  # shows the details when a snapshot differs
 
 # No deadlines, because a flush can take any time. The `too_slow` check would only measure how busy the machine is. CI's
@@ -158,6 +160,15 @@ def shortened_waits(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPa
             monkeypatch.setattr(module, name, secs)
             waits.append((module.__name__, name, secs))
     return waits
+
+
+@pytest.fixture(autouse=True)
+def forked_workers(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let engines fork their workers in the gate. The tests that only the hunt runs start them as the product does."""
+    if any(marker.name in {"hunt", "torture", "live"} for marker in request.node.iter_markers()):
+        monkeypatch.setattr(forked_process, "DAEMONS_FORK", False)
+    else:
+        monkeypatch.setattr(f"{forked_process.WORKER_STARTER}.subprocess", forked_process.build_forking_subprocess())
 
 
 @pytest.fixture
