@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.comm import registry
-from tests.support.screens.real_engine import hold_lock, kill, put_entries
+from tests.dashboard.old_lock import hold_old_lock
+from tests.support.screens.real_engine import kill, put_entries
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -22,7 +23,7 @@ pytestmark = pytest.mark.e2e
 
 
 def killed_holder(home: CommHome) -> int:
-    holder = hold_lock(home)
+    holder = hold_old_lock(home)
     kill(holder)
     return holder.pid
 
@@ -78,7 +79,7 @@ def test_dialog_says_that_another_writer_cleared_the_lock_if_a_heartbeat_was_fir
 def test_no_key_clears_a_lock_whose_holder_is_alive(comm_home: Path, open_dashboard: Callable[[], Terminal]) -> None:
     home = put_entries(comm_home, anna={"state": "idle"})
     terminal = open_dashboard()
-    holder = hold_lock(home)
+    holder = hold_old_lock(home)
     try:
         record = (comm_home / ".registry.lock").read_text()
         terminal.until(lambda: terminal.has_text("Status updates wait for"), "the banner")

@@ -19,6 +19,7 @@ from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.status_lines import LOCK_CLEARED_NOTICE_SECS
 from tests.agents.unit.fleet.test_proc_locks import _READER, _WRITER, Locker
 from tests.answers.screens.opening import hold_replies, showing
+from tests.dashboard.old_lock import hold_old_lock
 from tests.support.screens.fleets import (
     DEAD_HOLDER_LOCK,
     FREE_LOCK,
@@ -109,7 +110,7 @@ async def test_holder_and_waiter_of_an_inbox_lock_are_named_while_it_is_held(
 async def test_locks_screen_leads_to_recovery_of_a_registry_lock_with_a_dead_holder(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
-        holder = await asyncio.to_thread(hold_lock, home)
+        holder = await asyncio.to_thread(hold_old_lock, home)
         kill(holder)
         await open_locks(opened)
         await opened.until(lambda: f"pid {holder.pid} is gone" in flat(opened))

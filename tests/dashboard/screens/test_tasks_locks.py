@@ -15,9 +15,10 @@ from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets import status_lines
 from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.old_lock import hold_old_lock
 from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import IDLE, wait_for_screen
-from tests.support.screens.real_engine import hold_lock, joined_dashboard, kill, put_entries
+from tests.support.screens.real_engine import joined_dashboard, kill, put_entries
 from tests.support.screens.transports import either_transport, over_both_transports
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ def lasting_line(monkeypatch):
 
 async def die_with_the_lock(opened: OpenDashboard, home: CommHome) -> int:
     """Have a process die with the registry lock, and wait for the banner."""
-    holder = await asyncio.to_thread(hold_lock, home)
+    holder = await asyncio.to_thread(hold_old_lock, home)
     kill(holder)
     await opened.until(lambda: "^r clears it" in opened.widget_text("#lock-banner"), "the banner")
     return holder.pid
@@ -110,7 +111,7 @@ async def test_cancelling_the_dialog_leaves_the_lock_unchanged(comm_home: Path, 
 async def test_lock_of_a_live_holder_survives_clicks_all_over_the_dialog(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
-        holder = await asyncio.to_thread(hold_lock, home)
+        holder = await asyncio.to_thread(hold_old_lock, home)
         try:
             record = (comm_home / ".registry.lock").read_bytes()
             await opened.until(

@@ -11,6 +11,7 @@ from textual.widgets import Button
 
 from sot_tui.comm import lock_inspection, registry, registry_lock
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
+from tests.dashboard.old_lock import backdate_lock, hold_old_lock
 from tests.support.screens.real_engine import OpenDashboard, hold_lock, joined_dashboard, kill, put_entries
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ def flat(opened: OpenDashboard) -> str:
 async def test_no_key_in_the_dialog_clears_the_lock_of_a_live_holder(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
-        holder = hold_lock(home)
+        holder = hold_old_lock(home)
         try:
             record = (comm_home / ".registry.lock").read_bytes()
             dialog = await open_dialog(opened)
@@ -81,6 +82,7 @@ async def test_dialog_for_an_unprovable_lock_gives_the_next_step_from_the_failed
             lock.mkdir()
         else:
             lock.write_text(record)
+        backdate_lock(home)
         dialog = await open_dialog(opened)
         # Long paths are broken anywhere when they are shown, so blanks do not count.
         wanted = words.format(lock=home.registry_lock_path).replace(" ", "")
@@ -94,7 +96,7 @@ async def test_dialog_for_an_unprovable_lock_gives_the_next_step_from_the_failed
 async def test_dialog_says_that_another_writer_was_first(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
-        kill(hold_lock(home))
+        kill(hold_old_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         await asyncio.to_thread(registry.update_last_seen, home, "anna", registry.RegistryLockTimeout.RULED)
@@ -107,7 +109,7 @@ async def test_dialog_says_that_another_writer_was_first(comm_home: Path) -> Non
 async def test_dialog_shows_that_another_process_took_the_lock_until_it_is_free(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
-        kill(hold_lock(home))
+        kill(hold_old_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         holder = await asyncio.to_thread(hold_lock, home)
@@ -126,7 +128,7 @@ async def test_recover_says_that_another_writer_was_first_at_the_key_press(comm_
     """Both begin at once; whoever is second finds the marker, and waits for the first."""
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
-        kill(hold_lock(home))
+        kill(hold_old_lock(home))
         dialog = await open_dialog(opened)
         await opened.until(lambda: dialog.query_one("#recover-go", Button).display)
         other = await asyncio.create_subprocess_exec(
@@ -144,7 +146,7 @@ async def test_recover_says_that_another_writer_was_first_at_the_key_press(comm_
 async def test_our_own_writes_pause_while_the_dialog_is_open(comm_home: Path) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
-        kill(hold_lock(home))
+        kill(hold_old_lock(home))
         await open_dialog(opened)
         await opened.until(lambda: not opened.engine.core.may_write.is_set(), "the writes rest")
         await opened.pilot.press("escape")
