@@ -3,18 +3,18 @@
 import json
 import os
 import signal
-import subprocess
-import sys
 
 import pytest
 
 from sot_tui.engine.limits import successors
+from tests.limits.dying_daemon import start_dying_daemon
+from tests.planned.short_waits import NO_PLUGIN
 from tests.reviews.repos import commit
 from tests.support.machine import machine
 from tests.support.polling import until
 
 __all__ = ["machine"]
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
 AGENT = r"""#!/bin/bash
 while [ $# -gt 0 ] && [ "$1" != --session-id ] && [ "$1" != --resume ]; do shift; done
@@ -35,14 +35,6 @@ while read -erp $'❯\u00a0' prompt; do
   echo "$2 $prompt" >>~/prompts
   if [ "$prompt" = toil ]; then show working; else show done; fi
 done
-"""
-DYING_DAEMON = """
-import os, signal, sys
-from sot_tui import sotd
-from sot_tui.base import race_points
-fatal, sys.argv = sys.argv[1], ["sotd", "run"]
-race_points.set_race_point_listener(lambda point: point == fatal and os.kill(os.getpid(), signal.SIGKILL))
-sotd.main()
 """
 
 
@@ -68,12 +60,9 @@ def running(machine):
     return [start[1:] for start in read_words(machine, "starts") if int(start[0]) in machine.pids()]
 
 
-def start_busy_agent(machine, fatal_point=""):
+def start_busy_agent(machine):
     """Return an agent that works, with two prompts queued, and its conversation."""
     machine.write(".local/bin/claude", AGENT).chmod(0o755)
-    if fatal_point:
-        machine.daemon = subprocess.Popen([sys.executable, "-c", DYING_DAEMON, fatal_point], stderr=subprocess.DEVNULL)
-        until(lambda: machine.ask("ping"))
     agent = machine.start_row("claude")
     agent.wait_for_state("idle")
     agent.type("toil\r")
@@ -159,8 +148,9 @@ def thorough(*points):
         ),
     ],
 )
-def test_one_successor_gets_each_prompt_once_if_the_engine_is_killed_in_a_hand_over(machine, point):
-    agent, first = start_busy_agent(machine, point)
+def test_one_successor_gets_each_prompt_once_if_the_engine_is_killed_in_a_hand_over(machine, shortened_waits, point):
+    start_dying_daemon(machine, point, shortened_waits)
+    agent, first = start_busy_agent(machine)
     hand_over(agent, dies=True)
     assert_successor_got_everything(agent, first)
 
@@ -168,8 +158,9 @@ def test_one_successor_gets_each_prompt_once_if_the_engine_is_killed_in_a_hand_o
 @pytest.mark.parametrize(
     "point", ["hand-over.returning", *thorough("hand-over.before-returning", "hand-over.before-done")]
 )
-def test_first_agent_resumes_if_both_the_successor_and_the_engine_are_killed(machine, point):
-    agent, first = start_busy_agent(machine, point)
+def test_first_agent_resumes_if_both_the_successor_and_the_engine_are_killed(machine, shortened_waits, point):
+    start_dying_daemon(machine, point, shortened_waits)
+    agent, first = start_busy_agent(machine)
     machine.write("on-new", "kill -9 $$")
     hand_over(agent, dies=True)
     assert_first_is_back(agent, first)

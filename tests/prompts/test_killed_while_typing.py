@@ -1,13 +1,10 @@
 """The service is killed at each step of typing a prompt. The next one acts only on proof."""
 
-import subprocess
-import sys
-
 import pytest
 
 from sot_tui.engine.prompts import cut_off, routes
 from tests.checks.test_tries import AGENT
-from tests.limits.test_hand_over import DYING_DAEMON
+from tests.limits.dying_daemon import start_dying_daemon
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import until
 from tests.support.programs import build_shebang
@@ -29,7 +26,7 @@ LOGGING = """
 TEXT = "The check failed:\n> FAILED one"
 
 
-def kill_while_typing(machine, point, *, logs=True):
+def kill_while_typing(machine, shortened_waits, point, *, logs=True):
     """The agent has had the same text before, which must not be taken for this prompt."""
     script = AGENT.replace('\n    text = ""\n', LOGGING) if logs else AGENT
     machine.write(".local/bin/claude", f"{build_shebang()}{script}").chmod(0o755)
@@ -37,8 +34,7 @@ def kill_while_typing(machine, point, *, logs=True):
     machine.run_engine_command("send_prompt", to=f"row:{row.id}", text=TEXT)
     row.wait_for_state("done", queue={"count": 0, "paused": None})
     machine.stop()
-    machine.daemon = subprocess.Popen([sys.executable, "-c", DYING_DAEMON, point], stderr=subprocess.DEVNULL)
-    until(lambda: machine.ask("ping"))
+    start_dying_daemon(machine, point, shortened_waits)
     row.wait_for_state("done")
     machine.ask("tui.do", command="send_prompt", fields={"to": f"row:{row.id}", "text": TEXT})
     machine.daemon.wait(DEADLINE_SECS)
@@ -57,24 +53,24 @@ def wait_until_unknown(row):
 
 
 @pytest.mark.parametrize("point", ["typing.begun", "typing.pasted", "typing.entered"])
-def test_prompt_arrives_once(machine, point):
-    row = kill_while_typing(machine, point)
+def test_prompt_arrives_once(machine, shortened_waits, point):
+    row = kill_while_typing(machine, shortened_waits, point)
     machine.start()
     row.wait_for_state("done", queue={"count": 0, "paused": None})
     assert count_prompts(machine) == 2
 
 
 @pytest.mark.shorten(cut_off, RECOVER_SECS=2.0)
-def test_without_a_log_the_user_decides(machine):
-    row = kill_while_typing(machine, "typing.entered", logs=False)
+def test_without_a_log_the_user_decides(machine, shortened_waits):
+    row = kill_while_typing(machine, shortened_waits, "typing.entered", logs=False)
     machine.start()
     wait_until_unknown(row)
     assert count_prompts(machine) == 2
 
 
 @pytest.mark.shorten(cut_off, LOG_SECS=10.0, RECOVER_SECS=10.0)
-def test_input_box_is_left_alone_once_the_user_has_typed(machine):
-    row = kill_while_typing(machine, "typing.pasted")
+def test_input_box_is_left_alone_once_the_user_has_typed(machine, shortened_waits):
+    row = kill_while_typing(machine, shortened_waits, "typing.pasted")
     machine.start()
     row.wait_for_state("done")
     row.type("x")  # the box shows the same placeholder as before
