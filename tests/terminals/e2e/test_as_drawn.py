@@ -18,6 +18,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.needs("tmux")]
 RECORDINGS = sorted((Path(__file__).parents[2] / "data" / "screens").glob("*.cast"))
 COLUMNS = 80
 LINES = 36
+PLACES = {"pane": ((120, 40), "", (40, 2)), "tile": ((82, 41), "w", (1, 2))}
+"""The window's size, the keys that lead to the place, and the position of the terminal's first cell."""
 REPLAY = """\
 import os, signal, sys, tty
 tty.setraw(0)
@@ -59,10 +61,15 @@ def cut_out(screen, left, top):
     return rows
 
 
-@pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: path.stem)
-@pytest.mark.parametrize(
-    ("size", "keys", "corner"), [((120, 40), "", (40, 2)), ((82, 41), "w", (1, 2))], ids=["pane", "tile"]
-)
+def list_cases():
+    """The gate plays each recording once, in the two places by turns. The hunt adds the other place."""
+    for number, recording in enumerate(RECORDINGS):
+        for turn, (place, layout) in enumerate(PLACES.items()):
+            marks = () if turn == number % len(PLACES) else pytest.mark.stress
+            yield pytest.param(recording, *layout, marks=marks, id=f"{place}-{recording.stem}")
+
+
+@pytest.mark.parametrize(("recording", "size", "keys", "corner"), list(list_cases()))
 def test_terminal_looks_as_in_tmux_while_watched_and_typed_in(machine, window, tmp_path, recording, size, keys, corner):
     output = tmp_path / "output"
     output.write_bytes(read_output(recording))
