@@ -16,7 +16,8 @@ def list_changes(tree):
 
 
 @pytest.mark.parametrize(
-    ("method", "commits"), [("merge", False), ("merge", True), ("squash", False), ("rebase", True)]
+    ("method", "commits"),
+    [("merge", False), pytest.param("merge", True, marks=pytest.mark.stress), ("squash", False), ("rebase", True)],
 )
 def test_chain_of_three_shows_own_changes_and_merges_in_one_batch(project, shop, machine, method, commits):
     first = shop.add("a", {"shared": "a\n", "a": "a\n"})

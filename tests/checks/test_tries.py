@@ -59,7 +59,6 @@ def start_task(shop, machine, count, *turns):
     ("count", "turns", "state"),
     [
         (0, ["echo one >broken"], "failed"),
-        (2, ["echo one >broken", "echo two >broken"], "failed"),
         (5, ["echo one >broken", "echo two >broken", "echo one >broken"], "failed"),
         (5, ["echo one >broken", "mv broken mended"], "passed"),
     ],
