@@ -149,19 +149,10 @@ async def test_writable_page_shows_the_list_and_a_click_clears_done(
         await page.click("ready", lambda: "done" not in entry(home, "ready"))
 
 
-async def test_read_only_page_says_so_and_a_click_clears_nothing(
+async def test_read_only_page_clears_nothing_and_a_page_on_another_port_cannot_read_or_frame_it(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:
     home = put_entries(comm_home)
-    async with browser(await asyncio.to_thread(serve), tmp_path) as page:
-        await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("read-only") >= 0, "the nav")
-        await page.click("ready", lambda: page.row_of("nothing was written") >= 0)
-        assert entry(home, "ready")["done"] is True
-
-
-async def test_page_on_another_port_gets_nothing_from_the_browser_and_cannot_frame_ours(
-    serve: Callable[..., str], tmp_path: Path
-) -> None:
     address = await asyncio.to_thread(serve)
     got = []
 
@@ -170,7 +161,10 @@ async def test_page_on_another_port_gets_nothing_from_the_browser_and_cannot_fra
         return web.Response(text=f'<iframe src="{page.requested_urls[1]}"></iframe>', content_type="text/html")
 
     async with test_utils.RawTestServer(frame) as other, browser(address, tmp_path) as page:
-        await page.until(lambda: page.row_of("ready") >= 0, "the nav")
+        await page.until(lambda: page.row_of("ready") >= 0 and page.row_of("read-only") >= 0, "the nav")
+        await page.click("ready", lambda: page.row_of("nothing was written") >= 0)
+        assert entry(home, "ready")["done"] is True
+
         outside = [url for url in page.requested_urls if not url.startswith((address.partition("?")[0], "data:"))]
         await page.call_devtools("Runtime.evaluate", expression=f"location = '{other.make_url('/')}'")
         await page.until(lambda: got, "the other server is asked")
