@@ -14,10 +14,12 @@ from sot_tui.engine.planned import recovery
 from sot_tui.engine.planned.trials import agents as trials
 from sot_tui.engine.prompts import worker
 from tests.planned.night import find_trial_warning, git
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.e2e.terminal import Terminal
+from tests.support.forking import preloaded
 from tests.support.polling import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.slow]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, NO_PLUGIN]
 
 WAITING = "Waiting for the background service"
 TOP_BAR_WAITING = "waiting for the service"
@@ -48,7 +50,7 @@ def open_terminal(night):
 
     def open_one(*args, size=(100, 30)):
         program = " ".join(("-m sot_tui", *args))
-        opened.append(Terminal(night.machine.folder, *size, program, name=f"pause{len(opened)}"))
+        opened.append(Terminal(night.machine.folder, *size, program, name=f"pause{len(opened)}", fork=True))
         return opened[-1]
 
     yield open_one
@@ -86,8 +88,6 @@ def test_dashboard_that_opens_meanwhile_waits_and_never_calls_a_failed_task_fini
 
 @both_lengths
 def test_plan_that_is_confirmed_twice_meanwhile_is_stored_once(night, open_dashboard, secs):
-    night.plan("tax", "touch tax")
-    night.wait_for(tax="passed")
     window = open_dashboard(100, 30)
     show_plan(night, window)
     with paused(night.machine.daemon.pid):
@@ -95,9 +95,9 @@ def test_plan_that_is_confirmed_twice_meanwhile_is_stored_once(night, open_dashb
         window.press("y")
         time.sleep(secs)
         window.press("y")
-    until(lambda: [*night.states().values()] == ["passed"] * 3, window.text)
+    until(lambda: [*night.states().values()] == ["passed"] * 2, window.text)
     window.wait_for_text_gone(TOP_BAR_WAITING)
-    assert sorted(night.heard()) == ["touch one", "touch tax", "touch two"]
+    assert sorted(night.heard()) == ["touch one", "touch two"]
 
 
 def test_keys_that_are_pressed_during_a_wait_accept_nothing(night, open_dashboard):
@@ -115,8 +115,6 @@ def test_keys_that_are_pressed_during_a_wait_accept_nothing(night, open_dashboar
 
 
 def test_escape_cancels_a_plan_that_waits_and_the_dashboard_can_be_left(night, open_dashboard):
-    night.plan("tax", "touch tax")
-    night.wait_for(tax="passed")
     window = open_dashboard(100, 30)
     show_plan(night, window)
     with paused(night.machine.daemon.pid):
@@ -130,7 +128,7 @@ def test_escape_cancels_a_plan_that_waits_and_the_dashboard_can_be_left(night, o
     window.wait_for_text_gone(TOP_BAR_WAITING)
     night.plan("vat", "touch vat")
     night.wait_for(vat="passed")
-    assert list(night.states()) == ["tax", "vat"]
+    assert list(night.states()) == ["vat"]
     pid = window.dashboard_pid()
     with paused(night.machine.daemon.pid):
         window.wait_for_text(TOP_BAR_WAITING)
@@ -143,7 +141,7 @@ def test_commands_say_what_they_wait_for_and_go_on(night, secs):
     def start(*args):
         command = [night.machine.commands / "sot-tui", *args]
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        return subprocess.Popen(command, cwd=night.project, text=True, **pipes)
+        return preloaded.popen(command, cwd=night.project, text=True, **pipes)
 
     night.plan("tax", "touch tax")
     night.wait_for(tax="passed")

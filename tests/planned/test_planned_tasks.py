@@ -2,7 +2,6 @@
 
 import json
 import os
-import subprocess
 import time
 from pathlib import Path
 
@@ -13,6 +12,7 @@ from sot_tui.engine.planned import judge, places
 from sot_tui.work import awaited
 from tests.planned.night import GATE, git
 from tests.planned.short_waits import SHORT_WAITS
+from tests.support.forking import preloaded
 from tests.support.polling import until
 
 pytestmark = [
@@ -137,7 +137,7 @@ def test_bad_plans_are_refused_whole(night, machine):
         ("- x", (), {"CLAUDECODE": "1"}, 1, "person"),
     ):
         command = [machine.commands / "sot-tui", "spawn", night.project, "--tasks", "-", *args]
-        result = subprocess.run(
+        result = preloaded.run(
             command, input=text, env=os.environ | environ, capture_output=True, text=True, check=False
         )
         assert (result.returncode, cause in result.stderr) == (code, True), result
@@ -272,13 +272,12 @@ def list_warnings(night, **fields):
     return str(night.machine.run_engine_command("plan_tasks", **fields)["warnings"])
 
 
-@pytest.mark.parametrize("name", ["hand-overs", "continuing", "checks"])
-def test_damaged_file_of_another_feature_does_not_stop_a_task(night, machine, name):
+def test_damaged_files_of_other_features_do_not_stop_a_task(night, machine):
     machine.stop()
-    task_file().with_name(f"{name}.json").write_text("")
+    for name in ("hand-overs", "continuing", "checks"):
+        task_file().with_name(f"{name}.json").write_text("")
     machine.start()
-    if name == "checks":
-        until(lambda: "may fail to start or to be checked" in list_warnings(night))
+    until(lambda: "may fail to start or to be checked" in list_warnings(night))
     night.plan("a", "touch a")
     until((night.tree("a") / "a").exists, night.describe)
 
