@@ -1,12 +1,11 @@
 """What did not land goes back to its agents in order, and lands in the next round."""
 
-import subprocess
-
 import pytest
 
 from tests.planned.night import Night, git
 from tests.planned.short_waits import NO_PLUGIN
 from tests.reviews.repos import review_folder
+from tests.support.forking import preloaded
 from tests.support.polling import until
 
 pytestmark = [pytest.mark.e2e, NO_PLUGIN]
@@ -35,7 +34,7 @@ def test_no_resolution_undoes_another_when_conflicts_are_sent_back_together(mach
     night.wait_for(**dict.fromkeys("abcd", "passed"))
 
     def land(*args):
-        return subprocess.run(
+        return preloaded.run(
             [machine.commands / "sot-tui", "merge", "--passed", "--yes", *args],
             cwd=night.project, check=False, capture_output=True, text=True,
         ).stdout  # fmt: skip

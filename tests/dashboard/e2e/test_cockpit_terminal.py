@@ -183,7 +183,7 @@ def test_input_method_composes_at_the_input_of_an_agent_that_hides_its_cursor(ma
 def test_list_takes_keys_in_a_window_that_started_in_the_background(machine, comm_home):
     put_entries(comm_home, anna={"state": "idle"}, bob={"state": "idle"})
     machine.write("../config/sot/tui.toml", 'on_leave = "never"\n')
-    terminal = Terminal(comm_home.parent, 120, 40)
+    terminal = Terminal(comm_home.parent, 120, 40, fork=True)
     try:
         terminal.send("\x1b[O")
         terminal.wait_for_text("▏○ anna")

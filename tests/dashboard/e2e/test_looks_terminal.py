@@ -37,7 +37,7 @@ def terminal_with(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
             folder = comm_home.parent / "config" / "sot"
             folder.mkdir(exist_ok=True)
             (folder / "tui.toml").write_text(settings)
-        terminal = Terminal(comm_home.parent, 110, name=f"tmux{len(opened)}", env=env)
+        terminal = Terminal(comm_home.parent, 110, name=f"tmux{len(opened)}", env=env, fork=True)
         opened.append(terminal)
         terminal.wait_for_text(first)
         terminal.wait_until_joined()
@@ -61,10 +61,11 @@ def tour(terminal: Terminal, *keys: str) -> Iterator[None]:
 
 
 def test_no_color_mode_sends_no_colour_and_keeps_everything_distinguishable(
-    terminal_with: Callable[..., Terminal],
+    terminal_with: Callable[..., Terminal], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """no-color.org; shapes, words, bold and reverse say the same."""
-    terminal = terminal_with("NO_COLOR=1")
+    monkeypatch.setenv("NO_COLOR", "1")
+    terminal = terminal_with()
     for _ in tour(terminal, "?", "l", "c", "C-p"):
         assert [parameter for parameter in terminal.sgr_parameters() if _COLOUR.search(parameter)] == []
     terminal.wait_for_text("◆ asks")
@@ -84,7 +85,7 @@ def test_colour_choice_of_the_user_is_respected(terminal_with: Callable[..., Ter
     assert [parameter for parameter in terminal.sgr_parameters() if _COLOUR.search(parameter)] == []
 
 
-def test_dashboard_opens_in_the_right_theme_whether_it_is_set_chosen_or_unknown(terminal_with):
+def test_dashboard_opens_in_the_right_theme_whether_it_is_set_chosen_or_unknown(terminal_with, monkeypatch):
     """A theme that was not one of our own ended the dashboard at every start."""
 
     def has_ground(colour):
@@ -96,15 +97,16 @@ def test_dashboard_opens_in_the_right_theme_whether_it_is_set_chosen_or_unknown(
         terminal.press("q")
         terminal.wait_for_text("ended with 0")
 
+    monkeypatch.setenv("COLORTERM", "truecolor")
     dracula = "40;42;54"
     flexoki = "16;15;15"
-    terminal = terminal_with("COLORTERM=truecolor", 'theme = "dracula"\n')
+    terminal = terminal_with(settings='theme = "dracula"\n')
     has_ground(dracula)
     terminal.press("T", "Down")
     has_ground(flexoki)
     terminal.press("Enter")
     close()
-    terminal = terminal_with("COLORTERM=truecolor")
+    terminal = terminal_with()
     has_ground(flexoki)
     close()
     terminal = terminal_with(settings='theme = "draclua"\n', first="There is no theme 'draclua'")

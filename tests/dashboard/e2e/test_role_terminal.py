@@ -30,7 +30,8 @@ def terminals(comm_home: Path) -> Iterator[Callable[..., Terminal]]:
     opened: list[Terminal] = []
 
     def start(program: str = "-m sot_tui", env: str = "") -> Terminal:
-        terminal = Terminal(comm_home.parent, 110, program=program, name=f"tmux{len(opened)}", env=env)
+        fork = program.startswith("-m sot_tui")
+        terminal = Terminal(comm_home.parent, 110, program=program, name=f"tmux{len(opened)}", env=env, fork=fork)
         opened.append(terminal)
         return terminal
 
