@@ -15,12 +15,13 @@ from sot_tui.fleet.reading import current, scan
 from tests.nights import wall_clock
 from tests.nights.stage import wrap_installation
 from tests.planned.night import Night
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.held_landing import hold_landing
 from tests.support.machine import machine
 from tests.support.polling import until
 
 __all__ = ["machine"]
-pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)]
+pytestmark = [pytest.mark.e2e, pytest.mark.slow, pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1), NO_PLUGIN]
 
 WORK = "touch tax; git add tax; git commit -m Tax"
 

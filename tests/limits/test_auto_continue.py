@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.agents.limit_messages import is_passing_error_message
 from sot_tui.engine.limits import auto_continue
-from sot_tui.engine.prompts import routes
+from sot_tui.engine.prompts import routes, worker
 from tests.limits.test_limited_rows import logged, start
 from tests.prompts.conftest import read_stored_prompts
 from tests.prompts.test_queue import restart
@@ -15,7 +15,11 @@ from tests.support.machine import machine
 from tests.support.polling import until
 
 __all__ = ["machine", "open_dashboard"]
-pytestmark = [pytest.mark.e2e, pytest.mark.shorten(routes, CONNECT_SECS=0.2)]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.shorten(routes, CONNECT_SECS=0.2),
+    pytest.mark.shorten(worker, TICK_SECS=0.5),
+]
 OVERLOAD = "error API Error: 529 Overloaded\r"
 
 

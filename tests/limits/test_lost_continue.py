@@ -9,7 +9,7 @@ import pytest
 from sot_tui.agents import claude
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
-from sot_tui.engine.prompts import queues
+from sot_tui.engine.prompts import queues, worker
 from tests.limits.test_auto_continue import meet_limit
 from tests.limits.test_limited_rows import logged, start
 from tests.prompts.test_queue import restart
@@ -17,7 +17,7 @@ from tests.support.machine import machine
 from tests.support.polling import until
 
 __all__ = ["machine"]
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.shorten(worker, TICK_SECS=0.5)]
 
 
 def write_log_of_limit(machine, failed_at):

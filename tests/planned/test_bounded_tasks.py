@@ -3,19 +3,19 @@
 import json
 import os
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
 from sot_tui.base import processes
-from sot_tui.engine.planned import missing_programs, resting
+from sot_tui.engine.planned import judge, missing_programs, places, resting
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import GATE, Night
 from tests.planned.short_waits import SHORT_WAITS
+from tests.support.forking import preloaded
 from tests.support.machine import AgentInRow, until
 from tests.support.programs import QUOTED_PYTHON
 
@@ -69,6 +69,7 @@ def use_up_time(machine):
     machine.start()
 
 
+@pytest.mark.shorten(judge, SETTLE_SECS=3)
 def test_task_at_its_time_limit_is_stopped_frees_its_place_and_can_continue(night, machine):
     machine.write(".local/bin/continue", "#!/bin/sh\ntouch rest\n").chmod(0o755)
     night.plan("loop", "echo $$ >~/pid; touch half; exec sleep 600", time_limit=600)
@@ -101,6 +102,7 @@ def test_stopped_task_that_goes_on_by_itself_is_stopped_again_unless_the_user_ty
     night.wait_for(loop="passed")
 
 
+@pytest.mark.shorten(places, RESERVATION_SECS=3)
 def test_set_up_keeps_its_slot_until_the_time_limit_and_is_then_run_again(night, machine):
     setup = f"case $PWD in *slow) {GATE};; esac"
     question.save_answer(str(night.project), ProjectRecipe("", setup, "true"))
@@ -226,7 +228,7 @@ def test_merge_of_passed_tasks_does_not_put_a_lone_follower_into_its_predecessor
     night.wait_for(tax="passed", refunds="passed")
     assert machine.run_engine_command("reject_task", agent=night.lines()["shop/tax"]["handle"])["good"]
     merge = [machine.commands / "sot-tui", "merge", "--passed", "--yes"]
-    result = subprocess.run(merge, cwd=night.project, capture_output=True, text=True, check=False)
+    result = preloaded.run(merge, cwd=night.project, capture_output=True, text=True, check=False)
     assert (result.returncode, "(wt/tax), which is not in this landing" in result.stderr) == (1, True), result
     assert not (night.tree("tax") / "refunds").exists()
 
@@ -258,7 +260,7 @@ def test_follower_is_not_merged_into_a_predecessor_whose_agent_was_removed(night
     accept(night, "refunds")
 
     merge = [machine.commands / "sot-tui", "merge", "--passed", "--yes"]
-    result = subprocess.run(merge, cwd=night.project, capture_output=True, text=True, check=False)
+    result = preloaded.run(merge, cwd=night.project, capture_output=True, text=True, check=False)
     assert "It follows wt/tax, which is not in this landing" in result.stderr, result
     assert not (night.tree("tax") / "refunds").exists()
 
@@ -271,7 +273,7 @@ def test_follower_is_not_merged_into_a_predecessor_whose_agent_was_removed(night
     (preview,) = machine.run_engine_command("plan_merges", agents=[follower])["previews"]
     blockers = {variant["blocker"] for variant in preview["descriptions"]}
     assert blockers == {"It would be merged into wt/tax, which may be a task's branch: tasks.json cannot be read"}
-    result = subprocess.run(merge, cwd=night.project, capture_output=True, text=True, check=False)
+    result = preloaded.run(merge, cwd=night.project, capture_output=True, text=True, check=False)
     assert result.returncode == 1, result
     assert "tasks.json" in result.stderr
     assert not (night.tree("tax") / "refunds").exists()
@@ -290,6 +292,6 @@ def test_undo_lists_an_accepted_task_that_changed_nothing_again(night, machine):
     machine.run("merge", "@shop/tax", "@shop/report", "--yes")
     until(lambda: not list_phases(), night.describe)
     command = [machine.commands / "sot-tui", "merge", "--undo", "--yes"]
-    undo = subprocess.run(command, cwd=night.project, capture_output=True, text=True, check=False)
+    undo = preloaded.run(command, cwd=night.project, capture_output=True, text=True, check=False)
     assert "2 tasks are listed again" in undo.stdout, undo
     until(lambda: list_phases() == {"shop/tax": "accepted", "shop/report": "accepted"}, night.describe)

@@ -14,7 +14,10 @@ from sot_tui.engine.terminals.environment import agent_shell, planned_environmen
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
 from tests.planned.night import GATE
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
+
+pytestmark = NO_PLUGIN
 
 
 def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missing(tmp_path, monkeypatch):

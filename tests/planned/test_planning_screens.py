@@ -8,9 +8,10 @@ import pytest
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.task_file import read_task_file
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), NO_PLUGIN]
 
 
 @pytest.fixture(autouse=True)

@@ -15,6 +15,7 @@ from sot_tui.screens.answers.guards import PAUSE_SECS
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.verbs.shared.planned.plan_text import print_plan
 from tests.planned.night import git
+from tests.planned.short_waits import NO_PLUGIN
 from tests.planned.stand_ins import engine
 from tests.planned.test_planning import plan, shop
 from tests.planned.test_task_dialogs import REQUEST, make_scene
@@ -23,6 +24,8 @@ from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene
 
 __all__ = ["engine", "patient_pilot", "plan", "shop"]
+
+pytestmark = NO_PLUGIN
 
 FIRST_LIST = "- [ ] Round the tax per line\n- [ ] Let coupons expire\n"
 GUIDE = Path(__file__).parents[2] / "docs/guide/getting-started.md"

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sot_tui.engine.client import PROMPT_CHARS
-from sot_tui.engine.prompts import cut_off, dispatcher, routes
+from sot_tui.engine.prompts import cut_off, dispatcher, prompt_intake, routes
 from tests.prompts.conftest import read_stored_prompts
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
@@ -162,6 +162,7 @@ def test_queue_of_an_agent_that_is_removed_becomes_drafts_and_the_next_inherits_
     assert after.line()["queue"]["count"] == 0
 
 
+@pytest.mark.shorten(prompt_intake, SESSION_SECS=2.0)
 def test_first_task_for_an_agent_with_only_an_inbox_goes_as_mail_and_is_a_draft_until_then(machine, open_dashboard):
     machine.write("../config/sot/agents/robin.toml", 'program = "cat"')
     machine.start()

@@ -6,10 +6,11 @@ import signal
 import pytest
 
 from sot_tui.base import processes
+from tests.planned.short_waits import NO_PLUGIN
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
 AGENT = r"""#!/bin/bash
 [ -e ~/decline ] && rm ~/decline && sleep 2 && exit 1

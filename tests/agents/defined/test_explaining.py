@@ -9,7 +9,7 @@ import pytest
 from sot_tui.agents import catalog
 from sot_tui.engine.terminals.recognition import screen_check, service
 from sot_tui.engine.terminals.recordings import record_verb, screen_verb
-from tests.agents.defined.test_own_agent import TITLES, WHOLE, define
+from tests.agents.defined.test_own_agent import STARTS_AT_ONCE, TITLES, WHOLE, define
 from tests.support.machine import machine
 from tests.support.polling import until
 
@@ -54,6 +54,7 @@ def test_explain_shows_the_matches_and_the_engine_follows_an_edit(machine):
 
 
 @pytest.mark.e2e
+@STARTS_AT_ONCE
 def test_recording_names_its_agent_even_without_an_engine(machine):
     define(machine, WHOLE)
     machine.start_row("robin", task="hello").wait_for_state("done")

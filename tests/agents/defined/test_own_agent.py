@@ -1,21 +1,25 @@
 """An agent that is only a file gets what that file makes possible, and is promised no more."""
 
-import subprocess
-
 import pytest
 
 from sot_tui.agents import abilities, custom_agents
 from sot_tui.base.disk import Disk
 from sot_tui.engine.limits import auto_continue
 from sot_tui.engine.planned import resting
+from sot_tui.engine.prompts import typing_attempt
 from sot_tui.setup.doctor.agent_files import check_agent_files
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.planned.night import Night
+from tests.support.forking import preloaded
 from tests.support.machine import machine
 from tests.support.polling import until
 from tests.support.programs import build_shebang
 
 __all__ = ["machine"]
+
+STARTS_AT_ONCE = pytest.mark.shorten(typing_attempt, START_SECS=0.5)
+"""The script takes input as soon as it shows its prompt."""
+pytestmark = STARTS_AT_ONCE
 
 ROBIN = r"""
 import os, re, sys, time, tty
@@ -115,7 +119,7 @@ def test_spawn_accepts_such_a_task_as_the_protocol_does_but_warns(machine):
     define(machine, TITLES)
     machine.start()
     argv = [machine.commands / "sot-tui", "spawn", machine.project, "--agent", "robin", "--task", "count the tax"]
-    spawned = subprocess.run(argv, capture_output=True, text=True, check=True)
+    spawned = preloaded.run(argv, capture_output=True, text=True, check=True)
     assert "robin.toml has neither [input] nor task" in spawned.stderr
 
 

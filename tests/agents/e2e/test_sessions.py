@@ -14,6 +14,8 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo
+from sot_tui.engine.notify import pushing
+from sot_tui.notify import unhooked_needs
 from tests.notify import ntfy
 from tests.support.polling import until
 
@@ -123,6 +125,8 @@ def finish(machine, pid, words="Limits apply.", ago=0, **more):
     claude(machine, pid, **{"status": "idle", **more})
 
 
+@pytest.mark.shorten(pushing, TICK_SECS=0.2)
+@pytest.mark.shorten(unhooked_needs, DIALOG_DELAY_SECS=1)
 def test_turn_that_ends_in_another_terminal_is_reported_once_and_is_finished_until_seen(machine, process, monkeypatch):
     command = 'echo "$SOT_STATE $SOT_SUMMARY" >> called'
     machine.write("../config/sot/tui.toml", f"on_done = '{command}'\non_ended = '{command}'")
@@ -152,6 +156,8 @@ def test_turn_that_ends_in_another_terminal_is_reported_once_and_is_finished_unt
     assert called.read_text() == "done Limits apply.\nended its session has ended\n"
 
 
+@pytest.mark.shorten(pushing, TICK_SECS=0.2)
+@pytest.mark.shorten(unhooked_needs, DIALOG_DELAY_SECS=1)
 def test_question_in_a_container_needs_the_user_and_is_pushed_despite_the_hooks(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)

@@ -10,6 +10,8 @@ import time
 import pytest
 
 from sot_tui.engine.notify import pushing
+from sot_tui.engine.terminals import row_evidence
+from sot_tui.notify import unhooked_needs
 from tests.notify import ntfy
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
@@ -74,6 +76,7 @@ def test_declined_question_is_cleared_but_one_that_ends_a_turn_stays(machine):
     row.wait_for_state("blocked", "which?")
 
 
+@pytest.mark.shorten(row_evidence, READ_SECS=1)
 def test_codex_that_reconnects_says_so_until_its_screen_no_longer_does(machine):
     row = started(machine, "codex")
     do(row, report("working").replace("claude-code", "codex"))
@@ -221,6 +224,7 @@ def test_report_is_ignored_if_a_wrapper_outlives_its_agent(machine):
 
 
 @pytest.mark.shorten(pushing, TICK_SECS=0.2)
+@pytest.mark.shorten(unhooked_needs, DIALOG_DELAY_SECS=1)
 def test_dialog_known_only_from_the_title_is_pushed_once_across_a_restart(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)
@@ -244,6 +248,7 @@ def test_dialog_known_only_from_the_title_is_pushed_once_across_a_restart(machin
 
 
 @pytest.mark.shorten(pushing, TICK_SECS=0.2)
+@pytest.mark.shorten(unhooked_needs, DIALOG_DELAY_SECS=1)
 def test_engine_does_not_push_a_dialog_that_the_hooks_of_the_agent_push(machine, monkeypatch):
     with ntfy.serving() as topic:
         monkeypatch.setenv("STEWARD_NTFY_URL", topic.url)

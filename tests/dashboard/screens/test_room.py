@@ -20,6 +20,7 @@ from sot_tui import screens
 from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
+from sot_tui.screens.mail import screen as mail_screen
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
@@ -82,6 +83,7 @@ def painted() -> int:
     return sum(isinstance(one, Strip | StylesCache) for one in gc.get_objects())
 
 
+@pytest.mark.shorten(mail_screen, _KEYS_WAIT_SECS=0.1)
 async def test_closed_screen_releases_what_was_rendered_for_it() -> None:
     """Textual keeps each widget's cache of painted lines in a memo of its own, long after the widget has gone."""
     app = SotApp(FakeClient(fleet()))

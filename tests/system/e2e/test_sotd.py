@@ -11,11 +11,13 @@ import socket
 import subprocess
 import sys
 import time
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.engine.daemon import foreground
 from sot_tui.wire.client import NOT_LISTENING
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
@@ -99,7 +101,7 @@ def daemons(joined: CliSandbox) -> Iterator[Daemons]:
 
 
 def sotd(box: CliSandbox, *words: str, body: bytes = b"", **environ: str) -> tuple[int, str, str]:
-    ran = subprocess.run([SOTD, *words], env={**box.env, **environ}, input=body, capture_output=True, check=False)
+    ran = preloaded.run([SOTD, *words], env={**box.env, **environ}, input=body, capture_output=True, check=False)
     return ran.returncode, ran.stdout.decode(), ran.stderr.decode()
 
 
@@ -214,12 +216,13 @@ def test_run_hosts_nothing_and_keeps_the_socket_of_a_daemon_that_is_not_ours(
         assert daemons.socket.exists()
 
 
-def test_run_gives_up_and_says_so_if_another_process_holds_the_state_root(daemons: Daemons) -> None:
+@pytest.mark.shorten(foreground, PREDECESSOR_SECS=1)
+def test_run_gives_up_and_says_so_if_another_process_holds_the_state_root(daemons: Daemons, shortened_waits) -> None:
     root = daemons.log.parent
     root.mkdir(mode=0o700, exist_ok=True)
     with (root / "daemon.lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
-        one = daemons.start()
+        one = daemons.start(popen=partial(preloaded.popen, shortened_waits=shortened_waits))
         _, err = one.communicate(timeout=DEADLINE_S + 10)
     assert one.returncode == 1
     assert err.decode().startswith(f"sotd: {root}: another dashboard hosts")

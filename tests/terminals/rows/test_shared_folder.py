@@ -28,7 +28,7 @@ def write_in_home(name, text):
 
 @pytest.fixture
 def shop(comm_home):
-    write_in_home(".local/bin/claude", "#!/bin/sh\n[ -t 0 ] && exec cat").chmod(0o700)
+    write_in_home(".local/bin/claude", "#!/bin/sh\n[ -t 0 ] && echo up && exec cat").chmod(0o700)
     return make_repository(comm_home.parent / "shop")
 
 

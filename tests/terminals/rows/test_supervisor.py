@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.e2e
 SHELL = ("/bin/sh", "-c", "stty -echo; echo up; while read line; do echo got $line; done")
+EXITS_AS_TOLD = ("/bin/sh", "-c", "echo up; read x; exit $x")
+"""It prints first, because a silent agent counts as ready only after two seconds."""
 
 
 @pytest.fixture
@@ -269,7 +271,7 @@ async def test_row_is_not_removed_if_its_lock_cannot_be_inspected(
 
 async def test_row_stays_and_says_how_its_agent_ended(start_row_manager: RowManagerFactory, project: Path) -> None:
     async with start_row_manager() as rows:
-        row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"), name="api-box")
+        row = await made(rows, project, command=EXITS_AS_TOLD, name="api-box")
         await rows.screens.type_input("api", b"3\r", enter=False)
         await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         ended = rows.find_terminal("api")
@@ -294,7 +296,7 @@ async def test_reported_end_is_not_reported_again_by_a_later_engine(
     """An end is told once, by the engine that sees it first; one that starts later finds it as it is."""
     told = "agent 'api' has ended: it exited with 3"
     async with start_row_manager() as rows:
-        row = await made(rows, project, command=("/bin/sh", "-c", "read x; exit $x"))
+        row = await made(rows, project, command=EXITS_AS_TOLD)
         await rows.screens.type_input("api", b"3\r", enter=False)
         await eventually(lambda: now(rows).phase is TerminalPhase.ENDED)
         assert rows.log_lines.count(told) == 1  # type: ignore[attr-defined]  # of the test's
@@ -315,7 +317,7 @@ async def test_end_that_no_engine_saw_is_reported_by_the_next_one_with_its_age(
     start_row_manager: RowManagerFactory, project: Path
 ) -> None:
     async with start_row_manager() as rows:
-        row = await made(rows, project, command=("/bin/sh", "-c", "sleep 600"))
+        row = await made(rows, project, command=("/bin/sh", "-c", "echo up; sleep 600"))
     folder = Path(paths.row_folder(os.environ, row.id))
     os.kill(agent_of(capsules(row)[0]), signal.SIGKILL)
     record = folder / "voyages" / row.run / "run.json"

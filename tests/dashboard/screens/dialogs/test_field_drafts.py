@@ -17,6 +17,7 @@ from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.planned.edit_dialog import EditTaskDialog
 from sot_tui.screens.prompts.box import SendWhenDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
+from sot_tui.screens.terminals import live
 from sot_tui.screens.text_box import field_draft
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.answers.screens.test_requests import ASKED
@@ -26,7 +27,7 @@ from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene
 
-pytestmark = pytest.mark.shorten(field_draft, AUTOSAVE_SECS=600)
+pytestmark = [pytest.mark.shorten(field_draft, AUTOSAVE_SECS=600), pytest.mark.shorten(live, RETRY_SECS=0)]
 
 AGENT = "row:shop-wt-coupons"
 HAND_OVER = commands.HandOverPlan(("codex",), "Go on", "/notes.md")

@@ -8,6 +8,7 @@ from textual.containers import VerticalScroll
 from sot_tui.engine.client import MergePreviews, PreviewMerges, UncommittedFile
 from sot_tui.screens.dialogs.project import ProjectDialog
 from sot_tui.screens.merges.plan_dialog import MergeDialog
+from sot_tui.screens.terminals import live
 from sot_tui.screens.widgets.tick_list import TickList
 from sot_tui.work.working_copy.values import OfferedStep, ProjectQuestion, ProjectRecipe
 from tests.support.screens.merge_scene import MergeScene, preview
@@ -29,6 +30,7 @@ def make_project_dialog(_, state):
 
 
 @pytest.mark.parametrize("make_dialog", [make_merge_dialog, make_project_dialog])
+@pytest.mark.shorten(live, RETRY_SECS=0)
 async def test_click_ticks_a_line_and_letters_move_without_leaving_the_list(make_dialog):
     scene = MergeScene()
     scene.viewers.clear()
