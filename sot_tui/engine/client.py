@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import ScreenSnapshot
 

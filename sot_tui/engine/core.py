@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.process_proof import ProcessRecord
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -37,12 +37,14 @@ from sot_tui.engine.fleet_events import (
     ServiceFailed,
     ServiceRecovered,
 )
-from sot_tui.fleet.values import Fleet, RegistryLockPhase, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.values.fleet import Fleet
 
 MEMORY_LINES = 2000
 """How many lines are kept in memory. Also limits the unwritten lines while the disk is failing."""

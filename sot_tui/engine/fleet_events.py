@@ -13,23 +13,19 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeAlias, assert_never
 
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.values import (
-    EngineRole,
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    RegistryEntry,
+from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import (
     RegistryLockPhase,
     RegistryLockRemoval,
     RegistryLockState,
-    RegistryReadResult,
-    RegistryReadStatus,
-    ServiceFailure,
     update_lock_state_from_inspection,
 )
 
 if TYPE_CHECKING:
     from sot_tui.engine.command_types.events import EventTopic
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 @frozen

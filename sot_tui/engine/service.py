@@ -58,7 +58,8 @@ from sot_tui.engine.terminals.recognition import service as recognition
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns import on_change, turn_numbers
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire.links import LinkStatus
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from sot_tui.fleet.terminals import agent_kind_in_terminal
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 PLUGIN = "plugin"
 SERVER = "server"

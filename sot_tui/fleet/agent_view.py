@@ -15,12 +15,9 @@ from sot_tui.fleet import agent_keys
 from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state, derive_task_state
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
 from sot_tui.fleet.turns.values import NO_TURN, AgentTurn
-from sot_tui.fleet.values import (
-    KEYS,
-    MAIL,
-    RowSnapshot,
-    State,
-)
+from sot_tui.fleet.values.requests import KEYS, MAIL
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
@@ -29,13 +26,11 @@ if TYPE_CHECKING:
     from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.lifecycle.records import StartedTask
     from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values import (
-        AgentStateWhenSnoozed,
-        InboxSummary,
-        PendingAgentRequest,
-        PromptQueue,
-        RegistryEntry,
-    )
+    from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+    from sot_tui.fleet.values.mail import InboxSummary
+    from sot_tui.fleet.values.prompts import PromptQueue
+    from sot_tui.fleet.values.registry import RegistryEntry
+    from sot_tui.fleet.values.requests import PendingAgentRequest
     from sot_tui.pulls.values import PullRequestStatus
 
 

@@ -25,7 +25,8 @@ from sot_tui.fleet.status.attention import (
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.reviews import review_as_json
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values import Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState, RowSnapshot
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 
 if TYPE_CHECKING:
     from typing import Any
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 _VERSION_LIMIT = 1 << 53
 """Larger integers lose precision in many JSON parsers, and are not valid protocol versions."""

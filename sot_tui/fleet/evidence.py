@@ -39,7 +39,9 @@ from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_time
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.planned.conditions import DAY_SECS
-from sot_tui.fleet.values import DOUBT_SECS, MAIL, PendingAgentRequest, RegistryEntry, State
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
+from sot_tui.fleet.values.states import DOUBT_SECS, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask

@@ -16,13 +16,16 @@ from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, is_snoozed
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
-from sot_tui.fleet.values import MAIL, Fleet, InboxSummary, MailCountStatus, MailNoticeFailure, State
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus, MailNoticeFailure
+from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
 
 _TIME_FORMAT = "%H:%M:%S"
 

@@ -11,7 +11,9 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import facts, names, registry
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import Fleet, RegistryEntry, RegistryReadResult, RegistryReadStatus, State
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.states import State
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:

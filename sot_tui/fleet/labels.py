@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 YOU = "You"
 SEPARATOR = " · "

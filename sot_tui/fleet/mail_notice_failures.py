@@ -11,7 +11,7 @@ from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.values import MailNoticeFailure
+from sot_tui.fleet.values.mail import MailNoticeFailure
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

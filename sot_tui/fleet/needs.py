@@ -21,13 +21,14 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values import MAIL, Fleet, PendingAgentRequest
+from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
 
 TERMINAL = ""
 """The answer channel of a request whose hook has exited: it can only be answered in the agent's own dialog."""

@@ -12,11 +12,12 @@ from sot_tui.agents.report import BLOCKED, ERROR, IDLE, WORKING
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import BETWEEN_TURNS, State
+from sot_tui.fleet.values.states import BETWEEN_TURNS, State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet, MailNoticeFailure
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.mail import MailNoticeFailure
 
 FALLBACK_AFTER_SECS = 60.0
 

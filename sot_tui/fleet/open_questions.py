@@ -11,7 +11,8 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import questions
 from sot_tui.fleet import opened_mail
-from sot_tui.fleet.values import MAIL, InboxSummary, MailCountStatus, PendingAgentRequest
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Container, Iterable, Sequence

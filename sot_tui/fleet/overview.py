@@ -26,13 +26,15 @@ from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_nee
 from sot_tui.fleet.status.stopped_agents import list_agents_with_same_expired_login
 from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ACTIVE_PHASES, classify_terminal_program, get_terminal_program_name
-from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.user_marks import AgentAnnotations, UserMarks
+    from sot_tui.fleet.values.fleet import Fleet
 
 STATE_LABELS = {
     State.BLOCKED: "Asking",

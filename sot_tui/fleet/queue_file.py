@@ -7,7 +7,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
-from sot_tui.fleet.values import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

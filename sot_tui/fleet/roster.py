@@ -17,7 +17,8 @@ from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.turns.values import NO_TURN
-from sot_tui.fleet.values import NO_QUEUE, Fleet, PendingAgentRequest, RegistryEntry, RowSnapshot
+from sot_tui.fleet.values.prompts import NO_QUEUE
+from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.pulls.values import NO_PULL_REQUEST
 
 if TYPE_CHECKING:
@@ -25,6 +26,9 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.base.git.check import WorkCheck
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.requests import PendingAgentRequest
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 # The fleet's "busy" fields change often and its "quiet" ones seldom. While the quiet ones stay, shortcuts apply.
 _BUSY_FIELDS = ("rows", "sessions", "mail", "turns")

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sot_tui.agents.sessions.handle_links import HandleSessionLink
-    from sot_tui.fleet.values import Fleet, RowSnapshot
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 _SKEW_SECS = 10.0
 """The largest expected delay between an agent's session file and its terminal reporting the same change."""

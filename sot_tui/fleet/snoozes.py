@@ -1,6 +1,6 @@
 """Stores which agents the user has snoozed, in a JSON file in sot-tui's state folder, outside the mail folder.
 
-The file has the form `{mail folder path: {agent address: snooze}}`. Each snooze (`fleet.values.AgentStateWhenSnoozed`)
+The file has the form `{mail folder path: {agent address: snooze}}`. Each snooze (`AgentStateWhenSnoozed`)
 is the agent's state when it was snoozed. The file is replaced atomically. If it is unreadable, nothing counts as
 snoozed, so no waiting agent stays hidden. An unreadable file is never overwritten, because it may hold the user's data.
 """
@@ -14,7 +14,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

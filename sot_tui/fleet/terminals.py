@@ -8,7 +8,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 ENDED_BY_USER = "ended at the dashboard"
 """Part of `RowSnapshot.end_reason`. It is fixed, as a released terminal has no other record of who ended it."""

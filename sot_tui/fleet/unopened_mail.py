@@ -11,7 +11,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored_or_none
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import cursor, frames
-from sot_tui.fleet.values import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.session import Session
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 HIGH_PERCENT = 80
 """The percentage above which usage is highlighted."""

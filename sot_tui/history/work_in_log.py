@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _MAX_PAGES_OF_EDITS = 32
 

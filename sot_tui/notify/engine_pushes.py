@@ -14,7 +14,7 @@ from sot_tui.base.clock import format_age
 from sot_tui.base.json_values import decode_stored
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.comm import frames
-from sot_tui.fleet.values import RegistryLockPhase
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.notify import event as events, text
 from sot_tui.notify.decide import BLOCKED, DONE, INFO, PushNotification
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
     from typing import Any
 
-    from sot_tui.fleet.values import RegistryLockState
+    from sot_tui.fleet.values.registry_lock import RegistryLockState
     from sot_tui.notify.event import NotifyEvent
 
 WEDGED_SECS = 90.0

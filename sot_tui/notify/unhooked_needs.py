@@ -22,7 +22,7 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
 from sot_tui.fleet.turns.events import list_settled_needs
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import SERVER
+from sot_tui.fleet.values.requests import SERVER
 from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.status.attention import AttentionItem
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 DIALOG_DELAY_SECS = 6.0
 """How long a dialog stays open before it is pushed, as in Claude Code. A user at the desk answers sooner."""

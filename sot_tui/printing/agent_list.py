@@ -12,7 +12,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.machines.decoding import restrict_remote_fleet
 from sot_tui.fleet.reading.fleet_deltas import apply_fleet_delta
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.printing import output
 from sot_tui.printing.snapshot import SnapshotClient, open_dashboard_state
 from sot_tui.screens import show

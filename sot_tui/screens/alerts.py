@@ -19,14 +19,14 @@ from sot_tui.fleet import labels, overview
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns.events import Turn, TurnTracker
-from sot_tui.fleet.values import MAIL
+from sot_tui.fleet.values.requests import MAIL
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.event_reader import EventLogReader
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.window_state import MachineState
 
 MAX_TOASTS = 3

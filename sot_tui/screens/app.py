@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from sot_tui.base.config import Config
     from sot_tui.engine.client import EngineClient, KeyPress
     from sot_tui.fleet.overview import AgentListSnapshot
-    from sot_tui.fleet.values import EngineRole
+    from sot_tui.fleet.values.engine import EngineRole
     from sot_tui.screens.glyphs import AsciiFilter
     from sot_tui.screens.live_settings import LiveSettings
     from sot_tui.screens.machines.connections import MachineConnections

@@ -18,7 +18,7 @@ from textual.screen import ModalScreen, Screen
 from textual.widget import AwaitMount, Widget
 from textual.worker import Worker, WorkerState, get_current_worker
 
-from sot_tui.fleet.values import RegistryLockPhase
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.screens import actions, show
 from sot_tui.screens.internals.widgets import PatchedScreen, clear_style_cache
 from sot_tui.screens.widgets.filter import FILTER_INPUT_ID, FilterLine

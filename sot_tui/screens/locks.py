@@ -16,7 +16,7 @@ from textual.content import Content
 from sot_tui.base.clock import format_age
 from sot_tui.engine.client import InspectAllLocks, RegistryAndInboxLockStates
 from sot_tui.fleet import proc_locks
-from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import MEDIUM_FROM, WIDE_FROM, BaseScreen

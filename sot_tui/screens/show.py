@@ -19,7 +19,7 @@ from textual.widgets import Static
 
 from sot_tui.base import clock
 from sot_tui.base.text import sanitize_line, sanitize_lines
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import letters
 from sot_tui.screens.internals.widgets import clear_cached_size
 

@@ -14,7 +14,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import overview
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens.alerts import MAX_NOTIFICATION_CHARS, wrap_escape_for_tmux_passthrough
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data
 

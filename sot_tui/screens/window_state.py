@@ -19,7 +19,9 @@ from sot_tui.fleet.machine_keys import prefix_key_with_machine, split_machine_an
 from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
-from sot_tui.fleet.values import MAIL, EngineRole, Fleet, State
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.ticks import TickedOptions
 from sot_tui.screens.checks.pauses import InputPauses
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.machines.status import MachineOutage
     from sot_tui.screens.start_form.form import StartAgentForm
 

@@ -27,7 +27,7 @@ from sot_tui.wire.local_engine import LocalEngineClient
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 USAGE = """\
 Examples:

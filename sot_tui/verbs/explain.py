@@ -20,7 +20,7 @@ from sot_tui.verbs.worktree.changes import add_git_status_to_agents_json
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 USAGE = """\
 Examples:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import abilities, catalog, terminal_status
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.wake import dialog, leftovers, prompt
 from sot_tui.wake.input_box import DRAFT, InputBox, find_input_box
 from sot_tui.wake.intake import TAKEN_IN, InputIntake

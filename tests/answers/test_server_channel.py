@@ -8,7 +8,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.answers.server_requests import ServerRequestTracker
 from sot_tui.engine.core import EngineCore
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 
 
 def test_request_is_listed_once_and_removed_when_it_is_settled(comm_home):

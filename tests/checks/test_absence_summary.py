@@ -19,7 +19,8 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.fleet.checks import morning
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
 from sot_tui.fleet.merges import MergedTask, MergeQueueEntry, MergeState
-from sot_tui.fleet.values import Absence, Fleet
+from sot_tui.fleet.values.attention import Absence
+from sot_tui.fleet.values.fleet import Fleet
 from tests.planned.stand_ins import (
     AGENT,
     EXITED,

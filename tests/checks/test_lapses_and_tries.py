@@ -15,7 +15,7 @@ from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.checks.store import CheckRecord, CheckStore
 from sot_tui.engine.checks.tries import decide_next_try
 from sot_tui.engine.client import ReadCheckOutput, RemovePrompt, RunCheck, StopTries
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails
 from sot_tui.work.merges.context import MergeContext

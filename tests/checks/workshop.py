@@ -10,7 +10,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.core import EngineCore
 from sot_tui.fleet.checks.check_file import read_checks
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.work import new_worktree
 from sot_tui.work.checks.run import TurnCheck
 from sot_tui.work.checks.values import CheckDetails

@@ -26,7 +26,9 @@ from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.engine.window import socket_client
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, Fleet, ServiceFailure
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.settings import PushTarget
 from tests.compat.release import run

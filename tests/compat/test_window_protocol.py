@@ -19,7 +19,7 @@ import pytest
 
 from sot_tui.base import json_values
 from sot_tui.engine import client
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 
 RELEASES = sorted((Path(__file__).parent / "data" / "window_protocol").glob("*.json"))
 

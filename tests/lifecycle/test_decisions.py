@@ -30,7 +30,7 @@ from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from tests.planned.stand_ins import (
     AGENT,
     FAILS,

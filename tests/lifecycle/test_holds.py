@@ -18,7 +18,8 @@ from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContent
 from sot_tui.fleet.status.attention import collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Fleet, PendingAgentRequest
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify.settings import PushTarget
 from sot_tui.screens.list.overview_cache import OverviewCache
 from tests.planned.stand_ins import (

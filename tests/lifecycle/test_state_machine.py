@@ -19,7 +19,12 @@ from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
-from sot_tui.fleet.values import Fleet, InboxSummary, PromptQueue, QueuedPrompt, RegistryEntry, RowSnapshot, State
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 START = 1_800_000_000.0
 USERS_STEPS = {Step.START, Step.ANSWER, Step.CONTINUE, Step.SEND_BACK, Step.REVIEW, Step.LAND}

@@ -25,15 +25,11 @@ from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, get_reason_agent_needs_user
-from sot_tui.fleet.values import (
-    MAIL,
-    InboxSummary,
-    PendingAgentRequest,
-    PromptQueue,
-    QueuedPrompt,
-    RegistryEntry,
-    State,
-)
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
+from sot_tui.fleet.values.states import State
 from tests.planned.stand_ins import AGENT, FOLDER, NOW, PASS, REPOSITORY, ROW, UNCHECKED, make_fleet, make_task
 
 LIST = identify_list(make_task())

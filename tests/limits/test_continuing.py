@@ -24,7 +24,9 @@ from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.fleet.queue_file import UNDELIVERED
 from sot_tui.fleet.turns.values import AgentTurn, TurnState
-from sot_tui.fleet.values import Continuation, Fleet, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.prompts import Continuation
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.prompts.prompt_scene import API, ENDED, SESSION, make_prompt
 from tests.support.fake_system import EPOCH
 

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.engine.client import ChangeAccount, CommandOutcome, ContinueStoppedAgents, HandOverWork, ListFolders
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.limits.test_limit_rules import HIT, fleet_of
 from tests.support.screens.fleets import FakeClient, fleet

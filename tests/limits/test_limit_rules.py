@@ -13,7 +13,9 @@ from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.status.attention import capture_state_for_snooze, collect_attention_items
 from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
 from sot_tui.fleet.turns.events import Turn, TurnTracker
-from sot_tui.fleet.values import Fleet, RowSnapshot, State
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 NOW = parse_timestamp("2026-12-25T16:00:00Z")
 RESET = NOW + 3 * 3600

@@ -3,7 +3,7 @@
 import asyncio
 
 from sot_tui.engine.client import CreateRow, KeyPress, SetAwayMode, StopAgentTerminal, TerminalUnavailable
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wire.machines.status import ConnectionState
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import eventually

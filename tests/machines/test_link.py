@@ -17,7 +17,7 @@ from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.window.window_client import CollectedReply, RequestNotSent
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wake.terminal import TerminalEmulator
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import untrusted

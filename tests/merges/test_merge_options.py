@@ -10,7 +10,7 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.landing import LandingForecast
 from sot_tui.caller.spawning import TerminalCommandFailure
 from sot_tui.comm import registry
-from sot_tui.fleet.values import ServiceFailure
+from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.verbs.worktree import merge, merge_fleet, merge_selection, merge_undo
 from sot_tui.work.merges import landing, planning, records, undo
 from sot_tui.work.merges.context import MergeResult

@@ -25,7 +25,10 @@ from sot_tui.engine.notify.pushing import PushService
 from sot_tui.engine.notify.services import NotificationServices
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import opened_mail
-from sot_tui.fleet.values import EngineRole, Fleet, InboxSummary, MailCountStatus, RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.notify import (
     decision_feed,
     decision_log,

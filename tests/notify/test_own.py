@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.comm import frames
 from sot_tui.comm.cursor import compute_line_checksum
-from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.notify import engine_pushes
 from sot_tui.notify.decide import INFO
 from sot_tui.notify.engine_pushes import InboxLineFingerprint, PushQueueState, ScannedInboxLine

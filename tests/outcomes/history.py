@@ -7,7 +7,7 @@ from sot_tui.base.git.known_repositories import remember_repository
 from sot_tui.base.git.task_records import read_task_records
 from sot_tui.engine.history.past_tasks import list_past_tasks
 from sot_tui.engine.planned.earlier import EarlierTasks
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.work.outcomes import judging, recording
 from tests.merges.decisions.people import start_task
 

@@ -15,7 +15,7 @@ from sot_tui.base.git.task_records import get_records_path, read_task_records
 from sot_tui.engine.history.past_tasks import list_past_tasks
 from sot_tui.engine.planned.earlier import EarlierTasks
 from sot_tui.engine.planned.lists.reading import ReadTask
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.history.merge_status import NOT_COMMITTED
 from sot_tui.history.recorded_status import RecordedTurns
 from sot_tui.work.merges import moving

@@ -13,7 +13,7 @@ from sot_tui.base.git.task_records import get_records_path
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.outcomes.takeover import take_over_released_stores
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask, TaskFileContents
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.work.awaited import AwaitedWorkReader
 from tests.outcomes.history import get_common, list_turn_refs, read_plan, read_week
 from tests.planned.stand_ins import make_task

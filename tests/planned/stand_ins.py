@@ -23,7 +23,9 @@ from sot_tui.fleet.planned.conditions import IN_TURN, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.queue_file import StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.work.merges import records
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH as NOW

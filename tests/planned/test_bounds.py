@@ -8,7 +8,8 @@ from sot_tui.base.errors import UsageError
 from sot_tui.engine.planned import resources
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask, parse_time_limit
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 def test_time_limit_needs_a_unit():

@@ -21,7 +21,8 @@ from sot_tui.fleet.planned.agents import TaskAgent
 from sot_tui.fleet.planned.conditions import AFTER, IN_TURN
 from sot_tui.fleet.planned.guards import UsualWay
 from sot_tui.fleet.planned.task_list import ListedTask, TaskList
-from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus, ServiceFailure
+from sot_tui.fleet.values.engine import ServiceFailure
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from sot_tui.setup import services
 from sot_tui.work.shell.agent_call import AgentCall
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe

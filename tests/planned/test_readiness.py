@@ -11,7 +11,7 @@ from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.conditions import AFTER, MERGED, NEXT_TURN, StartCondition
 from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.usage import UsagePlan
-from sot_tui.fleet.values import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
 from tests.planned.stand_ins import (
     AGENT,
     CHECKING,

@@ -13,7 +13,8 @@ from sot_tui.engine.planned import usual_way
 from sot_tui.fleet import labels
 from sot_tui.fleet.planned.conditions import format_condition, parse_condition
 from sot_tui.fleet.planned.values import PlannedTask
-from sot_tui.fleet.values import Fleet, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.work.shell.agent_call import AgentCall
 
 

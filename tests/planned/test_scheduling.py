@@ -25,7 +25,8 @@ from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, WAITING, StoredTask
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 from tests.support.simulated_engine import simulation

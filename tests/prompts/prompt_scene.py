@@ -20,7 +20,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.fake_system import EPOCH
 

@@ -7,7 +7,7 @@ import pytest
 from sot_tui.agents.report import BLOCKED, ERROR
 from sot_tui.agents.terminal_status import terminal_status_from_screen, terminal_status_to_status_report
 from sot_tui.fleet.evidence import DerivedAgentState
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 EXPIRED = "Please run /login · API Error: 401 OAuth token has expired"
 

@@ -13,7 +13,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine import folder_changes
 from sot_tui.engine.pulls import polling
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import gh
 from sot_tui.work.changes import GitSnapshot

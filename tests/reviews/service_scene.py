@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from sot_tui.engine.checks.service import CheckService
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from tests.support.screens.fleets import NOW, agents, entry, fleet
 from tests.support.simulated_engine import simulate
 

@@ -12,7 +12,8 @@ from sot_tui.engine.client import RejectTask, ReopenTask
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.git import status
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import Fleet, RegistryEntry
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.reviews.repos import CODE, commit, files_below, git, wait_for_texts, worktree

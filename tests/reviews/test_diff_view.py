@@ -18,7 +18,7 @@ from sot_tui.engine.client import (
     SavedCodeReview,
 )
 from sot_tui.fleet.status.reviews import FAILED, AgentReview
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.reviews.diff_view import DiffScreenRow, DiffView
 from sot_tui.screens.reviews.editor_command import build_open_in_editor_command
 from sot_tui.screens.reviews.file_list import ChangedFileList

@@ -11,7 +11,7 @@ import pytest
 from sot_tui.base.git.status import ChangedFile
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.git import status
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.work import changes
 from sot_tui.work.changes import GitSnapshot
 from tests.reviews.service_scene import core, folder

@@ -12,7 +12,7 @@ from sot_tui.engine.client import AnswerProjectQuestion, ReadDiff, ReadProjectQu
 from sot_tui.engine.git import status
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.reviews import commands, service as reviews
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.work.changes import GitSnapshot
 from sot_tui.work.reviews.objects import ReviewDiffReader
 from sot_tui.work.reviews.store import ReviewStore

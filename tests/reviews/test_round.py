@@ -35,7 +35,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.screens.results.page import PagePart, lay_out_page
 from sot_tui.screens.reviews import screen as review_screen
 from sot_tui.screens.reviews.review_pass import Verdict

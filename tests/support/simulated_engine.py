@@ -15,7 +15,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.commands import HANDLERS, CommandContext
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.executors import GrowingThreadPool, SingleThreadExecutor
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from tests.support.fake_system import EPOCH, JumpingClock
 
 _MAX_JUMPS = 20_000

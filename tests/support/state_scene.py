@@ -16,7 +16,9 @@ from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_backends.interface import ProcessStatus
-from sot_tui.fleet.values import Fleet, RegistryEntry, RegistryReadResult, RegistryReadStatus, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.support.fake_system import EPOCH, FakeMachine
 from tests.support.mailbox import mail_home
 from tests.support.simulated_engine import simulate

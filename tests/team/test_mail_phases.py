@@ -17,7 +17,8 @@ from sot_tui.fleet.planned import readiness
 from sot_tui.fleet.planned.resuming import list_tasks_to_resume
 from sot_tui.fleet.queries.agent_names import resolve_agent
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import InboxSummary, PeerQuestion, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.lifecycle.test_waits import add_sibling, make_night, read
 from tests.planned.stand_ins import AGENT, EXITED, FINISHED, NOW, STARTED, make_fleet

@@ -9,7 +9,7 @@ from sot_tui.engine.client import InboxMessage, MailSearchResult, MessageKind
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.lifecycle.records import StartedTask
 from sot_tui.fleet.status.peer_mail import format_mail_notes
-from sot_tui.fleet.values import InboxSummary, PeerQuestion
+from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
 from sot_tui.screens.results.exchanges import pair_prompts_with_answers
 from sot_tui.screens.results.messages import describe_messages, read_task_messages
 from tests.lifecycle.test_waits import add_sibling, make_night, read

@@ -5,7 +5,7 @@ import pytest
 from sot_tui.agents.report import BLOCKED, FILE, REPORT, WORKING, StatusReport
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.fleet.evidence import APPROVAL_SECS, AgentStateInputs, Moment, derive_agent_state
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 NOW = 1000.0
 

@@ -18,7 +18,9 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import frames, questions
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.hooks.approval import project_limits
 from sot_tui.hooks.approval.decision import approve_command
 from sot_tui.hooks.approval.request import CommandRequest

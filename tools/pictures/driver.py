@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
 
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 T = TypeVar("T")
 

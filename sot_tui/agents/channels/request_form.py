@@ -69,7 +69,7 @@ class RequestForm(NamedTuple):
     is_multi_select: bool = False
     """Whether several options may be chosen together."""
     effects: tuple[str, ...] = ()
-    """This field and those below it are copied to `fleet.values.PendingAgentRequest`, which describes them."""
+    """This field and those below it are copied to `PendingAgentRequest` in `fleet/values/`, which describes them."""
     body_format: str = ""
     body_start: int = 0
     action: str = ""

@@ -18,10 +18,10 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import snoozes
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze, get_reason_agent_needs_user, is_snoozed
-from sot_tui.fleet.values import MailCountStatus
+from sot_tui.fleet.values.mail import MailCountStatus
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 @command_handler(answers.AnswerAgentRequest, log=EventTopic.ANSWER)

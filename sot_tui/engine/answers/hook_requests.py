@@ -28,7 +28,7 @@ from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingReque
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import needs
-from sot_tui.fleet.values import HOOK
+from sot_tui.fleet.values.requests import HOOK
 from sot_tui.hooks import plugin
 from sot_tui.wire import hook_to_engine
 

@@ -17,14 +17,14 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.needs import dialog_contains_text
 from sot_tui.fleet.planned.permissions import find_command_request
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.fleet.values.requests import PendingAgentRequest
 
 _REACTION_POLLS = 50
 _REACTION_POLL_SECS = 0.2

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import SendMessage
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.mail.mail_service import MailService
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 async def answer_mail_question(

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 from sot_tui.engine.client import AnswerAgentRequest, Command, CommandOutcome, ReadKeyboardOnlyDialogs
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import KEYS, PendingAgentRequest
+from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.notify import unhooked_needs
 
 if TYPE_CHECKING:

@@ -25,7 +25,7 @@ from sot_tui.caller.replying import SentAnswer
 from sot_tui.engine.client import AnswerAgentRequest, CommandOutcome
 from sot_tui.fleet import needs
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

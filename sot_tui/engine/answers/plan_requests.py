@@ -16,7 +16,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.answers.pending import TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.fleet import needs
-from sot_tui.fleet.values import KEYS, Fleet
+from sot_tui.fleet.values.requests import KEYS
 from sot_tui.wake.choices import ParsedDialog
 from sot_tui.wake.dialog import DialogKind
 
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.adapters.interface import ProposedPlan
     from sot_tui.engine.terminals.dialogs import TerminalDialogController
     from sot_tui.engine.terminals.row_manager import RowManager
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 class PlanApprovalTracker:

@@ -13,7 +13,7 @@ from sot_tui.agents.channels.effects import DENY
 from sot_tui.engine.answers.pending import NOT_CONFIRMED, TOO_LATE, PendingRequest, PendingRequests
 from sot_tui.engine.client import AnswerDialog
 from sot_tui.fleet import needs
-from sot_tui.fleet.values import SERVER
+from sot_tui.fleet.values.requests import SERVER
 from sot_tui.wake.choices import ParsedDialog
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.features import add_service
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS, has_tasks
-from sot_tui.fleet.values import Absence
+from sot_tui.fleet.values.attention import Absence
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.notify.engine_pushes import PushQueueState
 
 QUIET_SECS = 60.0

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _MAX_MESSAGES = 200
 _MAX_NAMES = 3

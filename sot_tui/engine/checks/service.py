@@ -38,7 +38,7 @@ from sot_tui.fleet.lifecycle.phases import Step
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.working_copy import approval
 

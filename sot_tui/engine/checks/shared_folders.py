@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.values import TurnState
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

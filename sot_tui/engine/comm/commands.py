@@ -15,7 +15,7 @@ from sot_tui.engine.mail import operator
 from sot_tui.engine.mail.mail_service import create_mail_service
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import RegistryLockState
+    from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 
 @command_handler(locks.InspectRegistryLock)

@@ -29,7 +29,7 @@ from sot_tui.fleet import from_registry, notice_policy
 from sot_tui.fleet.lifecycle.status import can_mail_resume
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.terminals.row_manager import RowManager
+    from sot_tui.fleet.values.fleet import Fleet
 
 TICK_SECS = 2.0
 """How often to check which rows are running (docs/reference/socket.md)."""

@@ -22,7 +22,7 @@ from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered, UnreadC
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.engine.service_supervisor import wait_for_event, wait_for_next_poll
 from sot_tui.fleet.reading.scan import LOCK_RECHECK_SECS
-from sot_tui.fleet.values import RegistryLockPhase
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -15,7 +15,7 @@ from sot_tui.engine.client import ANOTHER_WRITER, LockRecoveryResult, LockRecove
 from sot_tui.engine.fleet_events import RegistryLoaded, RegistryLoadFailed, RegistryLockInspected
 from sot_tui.fleet import from_registry, proc_locks
 from sot_tui.fleet.reading import scan as fleet_scan
-from sot_tui.fleet.values import RegistryLockRemoval
+from sot_tui.fleet.values.registry_lock import RegistryLockRemoval
 
 if TYPE_CHECKING:
     from sot_tui.base.process_proof import ProcessRecord

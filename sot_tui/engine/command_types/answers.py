@@ -15,7 +15,7 @@ from sot_tui.engine.command_types.command import (
     ResultWithErrorField,
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-from sot_tui.fleet.values import PendingAgentRequest  # noqa: TC001  (the wire reads field types at run time)
+from sot_tui.fleet.values.requests import PendingAgentRequest  # noqa: TC001  (the wire reads field types at run time)
 
 if TYPE_CHECKING:
     from sot_tui.wake.choices import ParsedDialog

@@ -11,7 +11,7 @@ from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers  # noqa: TC0
 from sot_tui.engine.command_types.command import READS, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.proc_locks import InboxLockScan  # noqa: TC001  (as above)
-from sot_tui.fleet.values import RegistryLockState
+from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 
 @frozen

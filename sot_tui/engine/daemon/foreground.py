@@ -30,7 +30,7 @@ from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event, wait_for_next_poll
 from sot_tui.engine.steady_loop import SteadyEventLoop
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wire import daemon_lock, versions
 
 if TYPE_CHECKING:

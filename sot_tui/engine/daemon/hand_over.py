@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 DAEMON_START_SECS = 3.0
 """How long the daemon gets to take over; it usually needs one second."""

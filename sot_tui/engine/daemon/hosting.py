@@ -20,7 +20,7 @@ from sot_tui.caller import ancestry
 from sot_tui.comm import names
 from sot_tui.engine.control_socket import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wire import client as wire, daemon_lock, endpoints
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import Turn
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.work import changes
 from sot_tui.work.conflict_forecast import ConflictForecast, ConflictForecaster
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from sot_tui.base.git.task_records import TaskRecord, TaskRecords
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _OUTCOME_OF_PHASE = {Phase.LANDED: LANDED, Phase.REJECTED: REJECTED}
 _WORDS = {

@@ -37,13 +37,14 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.machines.caller_environments import CallerEnvironmentResolver
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
 from sot_tui.engine.outcomes.tracker import OutcomeTracker
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.history import finished, merge_status, search, substitute_folder
 from sot_tui.history.files import TranscriptArchive
 
 if TYPE_CHECKING:
     from sot_tui.agents.transcripts.reading.entries import TranscriptEntry, TranscriptReader
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.values.fleet import Fleet
 
 ABANDONED_SECS = 10.0
 """A search is stopped when nobody has fetched its results for this long."""

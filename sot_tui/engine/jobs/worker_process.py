@@ -21,7 +21,7 @@ from sot_tui.engine.client import StopAgentTerminal
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.fleet import labels, occupants
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping

@@ -21,7 +21,7 @@ from sot_tui.fleet.turns.last_turn import mark_present
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.work.changes import GitSnapshot
 
 

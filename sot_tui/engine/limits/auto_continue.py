@@ -20,7 +20,8 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.facts import identify_stop
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn, has_gone_on, mark_present
-from sot_tui.fleet.values import Continuation, State
+from sot_tui.fleet.values.prompts import Continuation
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -44,7 +44,8 @@ from sot_tui.fleet.status.stopped_agents import (
     list_local_logged_out_agents,
     list_local_usage_limited_agents,
 )
-from sot_tui.fleet.values import CONTINUE_PROMPT, Continuation, State
+from sot_tui.fleet.values.prompts import CONTINUE_PROMPT, Continuation
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -24,7 +24,8 @@ from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerm
 from sot_tui.engine.machines.ssh_connection import MachineListeners, SshDaemonConnection
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, RequestNotSent, UnknownToDaemon
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire.machines import command_log, handshake
 from sot_tui.wire.machines.status import (
     ConnectionState,

@@ -15,7 +15,7 @@ from sot_tui.wire.machines import untrusted
 if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.window.window_client import CollectedReply
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 ENTRIES_LIMIT = 5000
 """The most agents, terminals, requests and so on that are accepted from one machine, each."""

@@ -34,7 +34,7 @@ from sot_tui.engine.mail import operator
 from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
-from sot_tui.fleet.values import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.wire.local_engine import NOT_JOINED
 
 if TYPE_CHECKING:

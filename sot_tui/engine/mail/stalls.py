@@ -21,7 +21,7 @@ from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import LOADING
-from sot_tui.fleet.values import MailNoticeFailure
+from sot_tui.fleet.values.mail import MailNoticeFailure
 from sot_tui.wake import input_box, intake, leftovers, policy, prompt
 
 if TYPE_CHECKING:

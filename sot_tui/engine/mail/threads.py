@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 MAX_REACH = 500
 """The most messages that a page has on each side of its centre."""

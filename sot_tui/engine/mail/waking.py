@@ -28,7 +28,7 @@ from sot_tui.engine.terminals.capsule.write_results import WriteRefused, WriteUn
 from sot_tui.engine.terminals.observation import build_terminal_observation
 from sot_tui.engine.terminals.row import FINAL_PHASES, Row, TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet import mail_notice_failures
-from sot_tui.fleet.values import MailNoticeFailure
+from sot_tui.fleet.values.mail import MailNoticeFailure
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.attempt import (
     EndWakeAttemptStep,

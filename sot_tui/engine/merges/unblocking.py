@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _IN_MOTION = frozenset({Cause.MERGE, Cause.MERGED, Cause.RETRY, Cause.PROMPT})
 """A task with one of these causes is not chained: its files are about to change, or its work has gone."""

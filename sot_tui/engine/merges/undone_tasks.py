@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.commands import CommandContext
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.merges import MergedTask
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_resumable_tasks(fleet: Fleet, commit: str) -> dict[str, MergedTask]:

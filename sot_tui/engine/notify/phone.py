@@ -26,7 +26,7 @@ from sot_tui.fleet.labels import build_agent_label
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import is_snoozed
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import KEYS, MAIL
+from sot_tui.fleet.values.requests import KEYS, MAIL
 from sot_tui.notify import engine_pushes, unhooked_needs
 from sot_tui.notify.decide import BLOCKED, INFO, WARNING, PushNotification
 from sot_tui.notify.phone import buttons, risk, switch

@@ -27,7 +27,7 @@ from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.fleet import labels, opened_mail
 from sot_tui.fleet.status import limit_notices
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import Fleet, MailCountStatus
+from sot_tui.fleet.values.mail import MailCountStatus
 from sot_tui.hooks import hook_entries, settings as hook_settings
 from sot_tui.notify import (
     decision_log,
@@ -51,6 +51,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.user_marks import UserMarks
+    from sot_tui.fleet.values.fleet import Fleet
 
 DRAIN_SECS = 6.0
 """How long shutdown waits for accepted pushes.

@@ -17,7 +17,7 @@ from sot_tui.fleet.checks.morning import read_cost
 from sot_tui.fleet.lifecycle.records import MissingFolder
 from sot_tui.fleet.planned.task_list import fingerprint
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.work import worktrees
 from sot_tui.work.changes import fingerprint_file
 from sot_tui.work.checks.inputs import find_repository_without_git
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecord
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 RETRY_SECS = 60.0
 """How long it takes until a worktree that could not be recorded is tried again."""

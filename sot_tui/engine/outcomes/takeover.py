@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.task_records import TaskRecords
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.work.merges.records import MergeRecord
 
 _LISTED_SECS = 14 * 86400

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.conditions import StartCondition
     from sot_tui.fleet.usage import UsagePlan
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.work.awaited import AwaitedWork, AwaitedWorkReader
 
 POLL_SECS = 2.0

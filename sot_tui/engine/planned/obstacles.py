@@ -17,7 +17,7 @@ from sot_tui.fleet.planned.warnings import (
     servers as server_warnings,
 )
 from sot_tui.fleet.terminals import ACTIVE_PHASES
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.setup import services
 from sot_tui.work import copies
 from sot_tui.work.working_copy import question

@@ -17,7 +17,7 @@ from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import proposal_file
 from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.values.fleet import Fleet
 
 POLL_SECS = 2.0
 _NO_LONGER_OPEN = "this proposal is no longer open, since it has been replaced or decided"

@@ -28,7 +28,7 @@ from sot_tui.fleet.lifecycle.status import decide_agent_phase
 from sot_tui.fleet.queue_file import UNDELIVERED, StoredPrompt
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
-from sot_tui.fleet.values import CONTINUE_PROMPT
+from sot_tui.fleet.values.prompts import CONTINUE_PROMPT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 MAX_RESTARTS = 5
 SETTLE_SECS = 10.0

@@ -38,7 +38,8 @@ from sot_tui.fleet.agent_keys import parse_terminal_id
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
 from sot_tui.fleet.queue_file import BY_USER, INTERRUPTED, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import CONTINUE_PROMPT, NO_QUEUE, Continuation, State
+from sot_tui.fleet.values.prompts import CONTINUE_PROMPT, NO_QUEUE, Continuation
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable

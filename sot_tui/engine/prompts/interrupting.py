@@ -21,7 +21,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.agent_keys import PLUGIN
 from sot_tui.fleet.evidence import derive_state_ignoring_background_tasks
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore

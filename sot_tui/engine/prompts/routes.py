@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.queue_file import StoredPrompt
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 CONNECTING = "it is not ready yet"
 CONNECT_SECS = 4.0

@@ -23,7 +23,7 @@ from sot_tui.fleet.queue_file import AGENT_ENDED, INTERRUPTED, UNDELIVERED, Stor
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import TURN_END_SECS, has_gone_on
 from sot_tui.fleet.usage import format_local_time
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.wake.input_box import DRAFT
 
 if TYPE_CHECKING:

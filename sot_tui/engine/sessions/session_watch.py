@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.terminals.dialogs import TerminalDialogController
     from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 P = ParamSpec("P")
 T = TypeVar("T")

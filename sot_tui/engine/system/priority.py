@@ -12,7 +12,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.engine.features import add_service
 from sot_tui.engine.terminals.agent_processes import find_agent_pid
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.work import priority
 
 if TYPE_CHECKING:

@@ -21,12 +21,13 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.client import EventTopic
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RegistryEntry, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.core import EngineCore
+    from sot_tui.fleet.values.fleet import Fleet
 
 DEBOUNCE_SECS = 0.7
 """How long a change must persist before it is written."""

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 MAX_RECENT_PROJECTS = 12
 LIST_SECS = 2.0

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
-    from sot_tui.fleet.values import Fleet, RegistryEntry
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.registry import RegistryEntry
 
 REQUEST_SECS = 5.0
 """How long another machine has to reply. Opening an ssh connection takes one or two seconds."""

@@ -25,7 +25,7 @@ from sot_tui.engine.terminals.capsule.side_shells import name_running_command
 from sot_tui.engine.terminals.row import RUNNING_PHASES, Row, TerminalPhase
 from sot_tui.engine.turns.outcomes import TurnOutcomes
 from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wake import choices, dialog
 from sot_tui.wake.screen_lines import read_screen_lines
 from sot_tui.wake.turn_endings import read_answer_end, read_early_ending

@@ -25,7 +25,7 @@ from sot_tui.engine.terminals.dialogs import TerminalDialogController
 from sot_tui.engine.terminals.row import STARTUP_CONCURRENCY
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.reading import scan
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.waking import WakeService
     from sot_tui.engine.terminals.row_evidence import TerminalStateTracker
     from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 WAKE_THREADS = 4

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 PAUSE_SECS = 0.05
 """The pause after each comparison, so that a burst of changes is handled once."""

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _SERVICE = "turn numbers"
 _SAVE_PAUSE_SECS = 0.2

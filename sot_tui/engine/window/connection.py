@@ -17,7 +17,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet import from_registry
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire import waiting
 
 if TYPE_CHECKING:

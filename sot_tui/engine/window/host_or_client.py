@@ -25,13 +25,14 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
 from sot_tui.engine.window import socket_client
 from sot_tui.engine.window.socket_client import EngineConnectFailure, EngineSocketClient
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wire import daemon_lock, waiting
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping
 
     from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.values.fleet import Fleet
 
 SETTLE_SECS = 2.0
 """How long the holder of the lock may rest without listening, before this window observes on its own."""

@@ -28,7 +28,8 @@ from sot_tui.engine.window.window_client import (
     raise_if_refused,
 )
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.values import EngineRole, Fleet, ServiceFailure
+from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire import client as wire, versions, waiting
 from sot_tui.wire.machines.status import MachineUnreachable
 

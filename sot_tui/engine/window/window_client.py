@@ -17,7 +17,7 @@ from sot_tui.base import json_values
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine.service_supervisor import wait_for_any_event
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire import client as wire, versions
 from sot_tui.wire.machines.status import MachineUnreachable
 

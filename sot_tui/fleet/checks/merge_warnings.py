@@ -13,7 +13,7 @@ from sot_tui.fleet.status.peer_mail import describe_open_mail
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]:

@@ -14,7 +14,7 @@ from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.merges import MergeState
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import format_local_time
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.merges import MergedTask
-    from sot_tui.fleet.values import Absence, Fleet
+    from sot_tui.fleet.values.attention import Absence
+    from sot_tui.fleet.values.fleet import Fleet
 
 LONG_ABSENCE_SECS = 1800.0
 _MARGIN_SECS = 1800.0

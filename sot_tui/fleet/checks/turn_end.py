@@ -10,7 +10,7 @@ from sot_tui.fleet.checks.current import get_current_check
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 def read_turn_end(agent: AgentView, earlier: TurnEnd) -> TurnEnd:

@@ -21,7 +21,8 @@ from sot_tui.fleet.status.unmerged import find_unmerged_work
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.turns.values import TurnState
-from sot_tui.fleet.values import CONTINUE_PROMPT, State
+from sot_tui.fleet.values.prompts import CONTINUE_PROMPT
+from sot_tui.fleet.values.states import State
 from sot_tui.pulls.values import MERGED
 
 if TYPE_CHECKING:
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.status import GitStatus, PredictedConflict
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.pulls.values import CombinedRequestPart
 
 _STOPS = {State.ERROR: Cause.ERROR, State.LIMITED: Cause.LIMIT, State.INTERRUPTED: Cause.CUT_OFF}

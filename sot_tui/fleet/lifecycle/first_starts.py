@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.task_file import StoredTask
     from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _get_agent_and_list = attrgetter("agent", "project", "planned_at")
 

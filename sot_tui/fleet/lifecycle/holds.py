@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.planned.task_file import StoredTask
     from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 IN_A_ROW = 4
 """A cause holds the list once this many tasks have stopped for it, and none has finished since."""

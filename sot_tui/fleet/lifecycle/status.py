@@ -16,14 +16,14 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.records import identify_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 QUIET_SECS = 15.0
 """How long a list must have stood still before its waits are dead ends. It bridges the gap between two steps."""

@@ -20,7 +20,8 @@ from sot_tui.fleet.usage import format_local_time
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet, PeerQuestion
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.mail import PeerQuestion
 
 MAIL_SECS = 60.0
 """How long new mail is expected to start a turn. After that it is only shown as unread."""

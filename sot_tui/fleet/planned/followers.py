@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.planned.conditions import StartCondition
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _WAIT = ConditionVerdict()
 

@@ -10,7 +10,8 @@ from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet, PendingAgentRequest
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.requests import PendingAgentRequest
 
 _SHOWN_CHARS = 100
 

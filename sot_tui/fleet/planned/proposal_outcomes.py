@@ -15,7 +15,7 @@ from sot_tui.fleet.roster import get_roster
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _PAUSES = frozenset({Cause.DIALOG, Cause.LIMIT})
 """These need the user, but the task has more to come."""

@@ -19,12 +19,13 @@ from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
 from sot_tui.fleet.usage import find_highest_usage_window_per_plan
-from sot_tui.fleet.values import MAIL, State
+from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.usage import UsagePlan
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 UNKNOWN_RESET = float("inf")
 _APPROVAL_SECS = 10.0

@@ -12,7 +12,7 @@ from sot_tui.fleet.status.stopped_agents import find_usage_plan
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_tasks_to_resume(fleet: Fleet, now: float) -> list[AgentView]:

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def read_task_folders(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> dict[str, str] | None:

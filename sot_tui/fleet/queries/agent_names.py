@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.user_marks import UserMarks
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 class UnknownAgentError(RefusedError):

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.merges import MergeQueueEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 # A name without a slash could be an ordinary word. After "Branch" or "on", the text is about the branch itself.
 _BRANCH = re.compile(r"(?<![^\s(])(?<!Branch )(?<! on )[^\s/]+/[^\s,;:()]*[^\s,;:().?]")

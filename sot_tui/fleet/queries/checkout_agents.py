@@ -8,7 +8,7 @@ from sot_tui.fleet.terminals import classify_terminal_program
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_agents_in_checkout(fleet: Fleet, top: str) -> list[AgentView]:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_tasks_of_update(fleet: Fleet, chosen: Sequence[AgentView], now: float) -> list[AgentView]:

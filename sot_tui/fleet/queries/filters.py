@@ -14,7 +14,7 @@ from sot_tui.fleet.status.signs import choose_sign
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _FILTER_FIELDS = frozenset({"state", "host", "is"})
 

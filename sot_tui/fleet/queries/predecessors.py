@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _UNUSABLE = frozenset({Cause.MERGE, Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.NO_BRANCH, Cause.NO_FOLDER})
 

@@ -12,10 +12,11 @@ from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase, get_task_status
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.turns.last_turn import is_between_turns
-from sot_tui.fleet.values import Fleet, State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
 
 _STOPPED = {State.BLOCKED: "blocked", State.ERROR: "failed", State.INTERRUPTED: "failed"}
 

@@ -7,7 +7,8 @@ from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.fleet.values import Fleet, RegistryReadStatus
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sot_tui.base import json_values
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 
 HEARTBEAT_SECS = 4.0
 LOCAL_HEARTBEAT_SECS = 2.0

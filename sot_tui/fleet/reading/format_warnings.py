@@ -12,7 +12,7 @@ from sot_tui.agents.releases import versions
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.fleet.values import FormatWarning
+from sot_tui.fleet.values.terminals import FormatWarning
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 LOG_DELAY_SECS = 15.0
 """How long after a turn its log may still be missing."""

@@ -22,17 +22,16 @@ from sot_tui.fleet import from_registry, mail_notice_failures, session_matching,
 from sot_tui.fleet.reading.terminal_lists import decode_terminal_from_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import read_reviews
-from sot_tui.fleet.values import (
+from sot_tui.fleet.values.engine import ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry_lock import (
     STUCK_LOCK_SECS,
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
     RegistryLockPhase,
     RegistryLockState,
-    RowSnapshot,
-    ServiceFailure,
     update_lock_state_from_inspection,
 )
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wire import endpoints
 
 if TYPE_CHECKING:

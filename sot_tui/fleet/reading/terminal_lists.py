@@ -6,7 +6,7 @@ from sot_tui.agents.report import StatusReport, status_report_from_json
 from sot_tui.agents.sessions.session import Session
 from sot_tui.base.json_values import decode_stored_or_none, list_json_fields
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 if TYPE_CHECKING:
     from typing import Any

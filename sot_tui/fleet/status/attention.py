@@ -17,7 +17,10 @@ from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.notice_policy import find_stalled_mail
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_with_same_expired_login
-from sot_tui.fleet.values import BETWEEN_TURNS, MAIL, AgentStateWhenSnoozed, Fleet, RegistryLockPhase, State
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
+from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.states import BETWEEN_TURNS, State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -25,6 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.planned.proposals import Proposal
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 _STOPPED = frozenset({State.BLOCKED, State.ERROR, State.INTERRUPTED})

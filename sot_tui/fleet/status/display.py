@@ -15,12 +15,13 @@ from sot_tui.fleet.status.stopped_agents import (
 )
 from sot_tui.fleet.terminals import ACTIVE_PHASES
 from sot_tui.fleet.usage import format_local_time, format_usage_limit_summary
-from sot_tui.fleet.values import BETWEEN_TURNS, Fleet, State
+from sot_tui.fleet.values.states import BETWEEN_TURNS, State
 from sot_tui.pulls import status_text
 from sot_tui.pulls.values import MERGED
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
 
 _UNSEEN_CAUSES = frozenset({Cause.WAKE_UP, Cause.DEAD_END, Cause.NO_TURN, Cause.REJECTED})
 """The causes that an agent's state does not reveal, so that the summary must name them."""

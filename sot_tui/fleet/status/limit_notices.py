@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _LIMIT_SECS = 3600.0
 """How long a limit counts as new, and the assumed duration of a limit whose reset time is unknown."""

@@ -9,14 +9,14 @@ from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.identity_cache import cache_last_result
-from sot_tui.fleet.values import PeerQuestion
+from sot_tui.fleet.values.mail import PeerQuestion
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import InboxSummary
+    from sot_tui.fleet.values.mail import InboxSummary
 
 _TAIL_LINES = 20
 

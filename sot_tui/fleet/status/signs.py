@@ -9,7 +9,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.lifecycle.phases import TaskStatus

@@ -6,12 +6,13 @@ from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.usage import UsagePlan
-from sot_tui.fleet.values import Fleet, State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 _last_limited: list[tuple[Fleet, int, dict[UsagePlan, list[AgentView]]]] = []

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.base.git.status import GitStatus
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def get_git_facts_of_task(fleet: Fleet, folder: str) -> tuple[object, ...]:

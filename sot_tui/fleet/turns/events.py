@@ -22,7 +22,8 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items, get_reason_agent_needs_user
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
 from sot_tui.fleet.turns.last_turn import TURN_END_SECS
-from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.status.attention import AttentionItem
+    from sot_tui.fleet.values.fleet import Fleet
 
 SESSION_FILES_SERVICE = "agents' files"
 """The service name under which a failure to read sessions is reported. Sessions are then missing, but have not ended.

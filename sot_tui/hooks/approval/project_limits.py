@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.talk.message_commands import MessageCommand
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 class ProjectLimits:

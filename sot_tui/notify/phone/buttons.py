@@ -17,14 +17,14 @@ from sot_tui.agents.channels import blanks, effects
 from sot_tui.agents.channels.dialog_frames import fit_dialog_frames
 from sot_tui.agents.channels.request_form import NO, PERMISSION, QUESTION
 from sot_tui.base.text import sanitize_line
-from sot_tui.fleet.values import KEYS
+from sot_tui.fleet.values.requests import KEYS
 from sot_tui.notify import sender, text
 from sot_tui.notify.phone.risk import PhoneApprovalLevel
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.fleet.values.requests import PendingAgentRequest
     from sot_tui.notify.phone.risk import RiskAssessment
     from sot_tui.notify.settings import PushTarget
 

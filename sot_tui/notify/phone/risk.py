@@ -11,13 +11,13 @@ import re
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.fleet.values import KEYS
+from sot_tui.fleet.values.requests import KEYS
 from sot_tui.notify.phone import harmless_commands
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.fleet.values.requests import PendingAgentRequest
     from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 MAX_CHARS = 10_000

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.fleet.values.requests import PendingAgentRequest
 
 _HUNK = re.compile(r"@@ -\d{1,9}(?:,(?P<old_count>\d{1,9}))? \+(?P<new_start>\d{1,9})(?:,(?P<new_count>\d{1,9}))? @@")
 """The header of a diff hunk, such as `@@ -10,2 +10,3 @@`."""

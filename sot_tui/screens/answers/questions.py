@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.channels import effects
 from sot_tui.agents.channels.request_form import NO, QUESTION
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.values import KEYS, PendingAgentRequest
+from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.screens.answers import confirmations
 
 if TYPE_CHECKING:

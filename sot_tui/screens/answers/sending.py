@@ -12,7 +12,7 @@ from sot_tui.engine.client import (
     ReadDialogInEnlargedTerminal,
     ReadTerminalDialog,
 )
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.answers.edits import make_relative
 from sot_tui.screens.answers.questions import question_from_dialog
 

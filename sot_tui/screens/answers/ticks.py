@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import PendingAgentRequest
+    from sot_tui.fleet.values.requests import PendingAgentRequest
     from sot_tui.screens.answers.questions import AgentQuestion
 
 _MAX_REQUESTS = 100

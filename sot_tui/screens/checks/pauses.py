@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.fleet.checks.morning import LONG_ABSENCE_SECS
-from sot_tui.fleet.values import Absence
+from sot_tui.fleet.values.attention import Absence
 
 
 class InputPauses:

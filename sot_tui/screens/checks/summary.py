@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet.checks import morning
-from sot_tui.fleet.values import Absence
+from sot_tui.fleet.values.attention import Absence
 
 if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState

@@ -18,7 +18,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.engine.client import UNSENT_PROMPT, HandOverPlan, HandOverWork
 from sot_tui.fleet import usage
 from sot_tui.fleet.status.stopped_agents import list_agents_at_same_usage_limit
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.answers import guards

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.fleet.overview import STATE_LABELS
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.keys.everyday import FIRST_HELP_PAGE
 from sot_tui.keys.search import Searchable, rank
 from sot_tui.screens import actions, show

@@ -24,7 +24,7 @@ from sot_tui.engine.client import (
     LockRecoveryStatus,
     PauseRegistryWrites,
 )
-from sot_tui.fleet.values import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext
 from sot_tui.screens.dialogs.yes_no import ConfirmationButton, YesNoDialog

@@ -11,7 +11,7 @@ from sot_tui.agents.transcripts import text_search
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.engine.client import CONVERSATIONS_LIMIT, ConversationSearchHit, SearchConversations
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.conversation.values import Transcript, get_client_if_machine_is_remote

@@ -24,7 +24,7 @@ from sot_tui.screens.widgets.lines import StyledTextSpan, fit_span
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 _ABSENCE = "away"

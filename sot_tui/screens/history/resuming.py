@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.engine.client import ConversationSearchHit, FolderSuggestions
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import MachineState
 

@@ -17,7 +17,7 @@ from textual.message import Message
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, SortKey
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import accepted, arranging, entry_rows, titles
 from sot_tui.screens.list.arranging import AgentListRow, ListRowKind

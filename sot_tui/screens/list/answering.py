@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Protocol
 from sot_tui.agents.channels.effects import DENY
 from sot_tui.agents.channels.request_form import PERMISSION
 from sot_tui.engine.client import CommandOutcome
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import guards, rows, sending
 from sot_tui.screens.answers.questions import FREE_TEXT, NO_KEY, SUBMIT_KEY, TERMINAL_KEY, TICK

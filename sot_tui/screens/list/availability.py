@@ -11,7 +11,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.planned.permissions import list_identical_requests
 from sot_tui.fleet.status.attention import AttentionReason, get_attention_item_ignoring_snooze
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents, list_local_usage_limited_agents
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.keys.everyday import EVERYDAY_ACTIONS
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.conversation.values import transcript_for_agent

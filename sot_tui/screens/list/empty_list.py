@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines.outage import describe_machines_with_stale_data

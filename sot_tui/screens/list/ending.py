@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.window_state import DashboardState, MachineState
 

@@ -10,7 +10,8 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.status import signs
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.peer_mail import format_mail_notes
-from sot_tui.fleet.values import Fleet, MailCountStatus, State
+from sot_tui.fleet.values.mail import MailCountStatus
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.checks.line_text import format_check_badge, format_check_summary, format_headline, is_told_by_check
 from sot_tui.screens.list import wording
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.status import GitStatus
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.window_state import MachineState
 
 _WORD_STYLES = {State.BLOCKED: "blocked", State.ERROR: "warn", State.INTERRUPTED: "warn"}

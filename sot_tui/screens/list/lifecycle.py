@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sot_tui.base.paths import home_folder, split_worktree_path
 from sot_tui.engine.client import GetResumeCommand, OpenShell, ResumeRow
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list import wording
 from sot_tui.screens.list.focus.terminal_focus import TerminalFocusController, TerminalLeaveDestination

@@ -15,7 +15,7 @@ from sot_tui.fleet.status.stopped_agents import (
     list_local_logged_out_agents,
     list_local_usage_limited_agents,
 )
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.dialogs.hand_over import HandOverDialog, Target
 from sot_tui.screens.list import wording

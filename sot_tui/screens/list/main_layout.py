@@ -11,7 +11,8 @@ from sot_tui.engine.client import RefreshGitStatus
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection, AgentListSnapshot
 from sot_tui.fleet.user_marks import SCREEN
-from sot_tui.fleet.values import RegistryReadStatus, State
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.answers.questions import find_reported_question
 from sot_tui.screens.list import layout, wording

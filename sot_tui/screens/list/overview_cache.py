@@ -17,7 +17,8 @@ from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.roster import JOINED_FIELDS, get_roster
 from sot_tui.fleet.status.unmerged import find_unmerged_work, get_git_facts_of_task
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Fleet, State
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from sot_tui.caller import tmux_jump
 from sot_tui.engine.client import CommandOutcome, EnterTask
 from sot_tui.fleet.status.attention import AttentionReason, find_proposal
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_worker
 from sot_tui.screens.conversation.values import transcript_for_agent

@@ -9,7 +9,7 @@ from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet import overview
 from sot_tui.fleet.queries import filters
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import MailCountStatus
+from sot_tui.fleet.values.mail import MailCountStatus
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.list import accepted, layout

@@ -26,7 +26,8 @@ from sot_tui.fleet.status.display import build_display_status, describe_pull_req
 from sot_tui.fleet.status.signs import choose_sign, name_state
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
 from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
-from sot_tui.fleet.values import Fleet, RegistryReadStatus, RowSnapshot, State
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.edits import shorten_summary
@@ -34,6 +35,8 @@ from sot_tui.screens.planned.wording import format_planned_task
 
 if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 _LINES = Content("\n")
 _DASHBOARD_SUMMARY_STATES = frozenset({State.SILENT, State.YOU, State.ELSEWHERE, State.LIMITED})

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet import overview
-from sot_tui.fleet.values import RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 
 if TYPE_CHECKING:
     from sot_tui.screens.window_state import DashboardState, MachineState

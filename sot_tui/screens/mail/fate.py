@@ -9,7 +9,7 @@ from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.engine.client import InboxMessage, MessageKind, YesNoUnknown
 from sot_tui.fleet import explanation, notice_policy
 from sot_tui.fleet.lifecycle.status import can_mail_resume
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
     from sot_tui.screens.mail.names import AddressBook

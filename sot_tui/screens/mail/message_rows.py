@@ -13,7 +13,7 @@ from sot_tui.base.text import make_search_pattern
 from sot_tui.comm import questions
 from sot_tui.engine.client import InboxMessage, MessageBody, MessageKind
 from sot_tui.fleet.usage import format_local_time
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.mail import fate, quoting

@@ -35,7 +35,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
 
     from sot_tui.engine.client import EngineClient, ListThreads, MessagePage, ReadThread
-    from sot_tui.fleet.values import Fleet, InboxSummary
+    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.mail import InboxSummary
     from sot_tui.screens.window_state import MachineState
 
 ONLY_RECENT = "only recent messages are shown until the background service is upgraded"

@@ -12,7 +12,7 @@ from sot_tui.screens import show
 if TYPE_CHECKING:
     from textual.content import Content
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.mail.drafts import Draft
 
 

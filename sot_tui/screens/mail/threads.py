@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from typing import TypeAlias
 
     from sot_tui.engine.client import InboxMessage, ReadThread, ThreadList, ThreadSummary
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.window_state import MachineState
 
     _Folder: TypeAlias = tuple[MachineState, ...]

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import State
+    from sot_tui.fleet.values.states import State
     from sot_tui.screens.merges.proposal import PlannedMerge
     from sot_tui.screens.window_state import MachineState
 

@@ -11,7 +11,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 class _WayOn(NamedTuple):

@@ -15,7 +15,7 @@ from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries.branch_titles import omit_own_title
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.merges import MergeQueueEntry
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _RESULT_SECS = 15.0
 """How long the message line reports a queue that has finished without a failure."""

@@ -10,7 +10,7 @@ from sot_tui.engine.client import CommandOutcome, CreateRow, ListFolders, OpenSh
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.planned.warnings.agents import TRUST
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers import sending
 from sot_tui.screens.dialogs.full_screen_question import FullScreenQuestionScreen

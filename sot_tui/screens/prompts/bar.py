@@ -14,7 +14,8 @@ from textual.containers import Vertical
 from textual.content import Content
 
 from sot_tui.fleet.planned.conditions import format_condition
-from sot_tui.fleet.values import NO_QUEUE, PromptQueue, State
+from sot_tui.fleet.values.prompts import NO_QUEUE, PromptQueue
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.prompts.recipients import find_recipient_entry, format_recipient_names, is_mail_recipient

@@ -17,7 +17,7 @@ from sot_tui.engine.client import (
     SetPromptQueuePaused,
 )
 from sot_tui.fleet.planned.conditions import format_condition
-from sot_tui.fleet.values import NO_QUEUE, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import NO_QUEUE, PromptQueue, QueuedPrompt
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING, Dialog

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import EngineClient, InboxMessage
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _MAX_SEARCHES = 20
 """Each covers about a megabyte of inboxes, the most recently changed first."""

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.status import GitStatus, PredictedConflict
     from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.conversation.values import Transcript
     from sot_tui.screens.window_state import MachineState
 

@@ -11,7 +11,7 @@ from sot_tui.fleet.lifecycle.phases import Cause, Phase, Step
 from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queries import predecessors
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import sending
 from sot_tui.screens.answers.questions import TERMINAL_KEY, find_reported_question

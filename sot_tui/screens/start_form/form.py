@@ -26,7 +26,7 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 HERE = "here"
 WORKTREE = "worktree"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.conversation.values import transcript_for_agent
 from sot_tui.screens.terminals.grid_layout import MIN_TILES
 

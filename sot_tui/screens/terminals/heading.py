@@ -10,7 +10,7 @@ from textual.content import Content
 from sot_tui.base import paths
 from sot_tui.fleet.status.signs import name_state
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values import Fleet, State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.reviews.status_text import find_git_status
 from sot_tui.work.summary import ALL_COMMITTED
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def format_pane_header(

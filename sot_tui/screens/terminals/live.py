@@ -16,7 +16,7 @@ from sot_tui.screens.terminals.searching import SearchableTerminalDisplay
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalViewer
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 RETRY_SECS = 0.3
 RETRY_COUNT = 10

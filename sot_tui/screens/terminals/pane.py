@@ -15,7 +15,7 @@ from textual.content import Content
 from textual.message import Message
 
 from sot_tui.base.plurals import pluralize
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import actions, show
 from sot_tui.screens.answers.view import AgentQuestionView
 from sot_tui.screens.conversation.values import transcript_for_agent
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.terminals.last_exchange import LastExchange
     from sot_tui.screens.window_state import MachineState
     from sot_tui.wake.terminal import ScreenSnapshot

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.values import MAIL, State
+from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.answers.questions import question_from_request
 from sot_tui.screens.answers.rows import render_answer_hints_below_dialog

@@ -12,7 +12,7 @@ from textual.message import Message
 
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers.view import AgentQuestionView

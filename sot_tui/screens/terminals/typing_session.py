@@ -15,7 +15,8 @@ from textual.content import Content
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EnterTask, KeyPress
 from sot_tui.fleet.terminals import agent_kind_in_terminal, classify_terminal_program, describe_how_program_ended
-from sot_tui.fleet.values import MAIL, State
+from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import guards
 from sot_tui.screens.terminals import reserved_keys

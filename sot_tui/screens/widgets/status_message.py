@@ -10,7 +10,7 @@ from sot_tui.screens.checks.line_text import describe_unchecked_tasks
 from sot_tui.screens.merges.progress_text import format_merge_queue_status
 
 if TYPE_CHECKING:
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.window_state import DashboardState, MachineState
 
 MESSAGE_SECS = 8.0

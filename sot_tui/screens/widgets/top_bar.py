@@ -15,7 +15,8 @@ from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.status.signs import choose_sign
-from sot_tui.fleet.values import Fleet, RegistryReadStatus, State
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.machines import outage
@@ -25,6 +26,7 @@ from sot_tui.screens.terminals import reserved_keys
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.mail.drafts import Draft
     from sot_tui.screens.window_state import DashboardState, MachineState
 

@@ -19,7 +19,7 @@ from sot_tui.comm.home import PROTOCOL_VERSION, find_non_private_paths, has_unre
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.comm.mounts import NFS_TYPES, NO_MANAGER, Mount
 from sot_tui.comm.registry import Registry, RegistryReadFailed
-from sot_tui.fleet.values import STUCK_LOCK_SECS
+from sot_tui.fleet.values.registry_lock import STUCK_LOCK_SECS
 from sot_tui.setup import probes
 from sot_tui.setup.doctor import machine_checks
 from sot_tui.setup.doctor.finding import (

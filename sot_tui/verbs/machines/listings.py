@@ -12,7 +12,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.fleet.labels import spell_agent_kind
-from sot_tui.fleet.values import Fleet, RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from sot_tui.wire.machines import untrusted
 from sot_tui.wire.machines.status import ConnectionState, MachineNeedsUpgrade
 

@@ -35,7 +35,7 @@ from sot_tui.wire.machines.status import MachineUnreachable
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.values import PlannedTask
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
 USAGE = """\

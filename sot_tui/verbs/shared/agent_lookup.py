@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
 

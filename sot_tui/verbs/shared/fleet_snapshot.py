@@ -14,7 +14,7 @@ from sot_tui.verbs.shared.console import print_stderr
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def read_all_agent_states(home: CommHome) -> Fleet | None:

@@ -26,7 +26,7 @@ from sot_tui.fleet.evidence import NONE, PROCESS, REGISTRY
 from sot_tui.fleet.notice_policy import find_stalled_mail
 from sot_tui.fleet.planned.values import STARTING_NOTE
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.verbs.shared import fleet_snapshot
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.task_file import StoredTask
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.reading.stored_terminals import StoredAgent
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _TERMINAL_HEADING = "Agents by address, machine and project (live: seen recently; stale: not):"
 _ADDRESS_ADVICE = "Ask the agent to run that. For Claude Code, run sot-tui setup and restart it."

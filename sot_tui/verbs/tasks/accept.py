@@ -15,7 +15,7 @@ from sot_tui.work.reviews.store import ReviewStore
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from sot_tui.fleet.lifecycle.phases import Phase
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 class DecisionCommand(NamedTuple):

@@ -11,7 +11,7 @@ from sot_tui.verbs.tasks.decisions import DecisionCommand, send_decision
 
 if TYPE_CHECKING:
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wire.local_engine import LocalEngineClient
 
 USAGE = """\

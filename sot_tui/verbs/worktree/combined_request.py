@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge
     from sot_tui.work.merges.context import MergeContext
 

@@ -13,7 +13,7 @@ from sot_tui.fleet.reading.current import read_fleet
 if TYPE_CHECKING:
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 def list_running_agents_and_shells(home: CommHome) -> list[AgentOrShellInFolder]:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from sot_tui.base.git.landing import LandingForecast
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.work.merges.plan import MergeOptions, MergePlan
 
 

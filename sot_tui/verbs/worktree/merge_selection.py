@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 _LEAVE_UNCHANGED_TASKS = ("--into", "--keep", "--pr", "--together", "--on-github", "--draft", "--force-with-lease")
 _ON_THEIR_WAY = frozenset({Phase.ACCEPTED, Phase.LANDING, Phase.LANDED})

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sot_tui.base import options
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wire.local_engine import LocalEngineClient
     from sot_tui.work.merges.context import MergeContext
 

@@ -15,7 +15,8 @@ from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.reading import format_warnings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.values import AgentTurn, TurnState
-from sot_tui.fleet.values import Fleet, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wake.terminal import TerminalEmulator
 
 LOGS = sorted((Path(__file__).parents[2] / "data/conversations").rglob("*.jsonl"))

@@ -11,7 +11,7 @@ from sot_tui.agents import catalog
 from sot_tui.engine.terminals.recognition import screen_check, service
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.reading import format_warnings
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.support.simulated_engine import simulation
 
 __all__ = ["simulation"]

@@ -8,7 +8,7 @@ from textual.theme import BUILTIN_THEMES
 from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerDialog, ReadDialogInEnlargedTerminal, TerminalDialogContent
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.screens.terminals import question
 from tests.dashboard.screens.list.test_nav_row_pictures import no_second_try, select
 from tests.support.screens.fleets import NOW, fleet, fleet_with_rows

@@ -7,7 +7,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import labels
 from sot_tui.fleet.reading import scan
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.history import finished as finished_turns
 from sot_tui.history.files import TranscriptArchive
 from sot_tui.verbs import despawn, prompt_channel

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from sot_tui.agents.channels.request_form import format_name_value_lines
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify.phone import harmless_commands, risk
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 from sot_tui.notify.phone.risk import PhoneApprovalLevel

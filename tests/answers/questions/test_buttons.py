@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify.decide import BLOCKED, DONE, PushNotification
 from sot_tui.notify.phone import buttons
 from sot_tui.notify.phone.budget import PushRateLimiter

@@ -7,7 +7,7 @@ import pytest
 from textual.content import Content
 
 from sot_tui.engine import client as commands
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.answers import guards, questions, sending
 from sot_tui.screens.dialogs import full_screen_question
 from sot_tui.screens.dialogs.own_words import TextAnswerDialog

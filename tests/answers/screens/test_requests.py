@@ -9,7 +9,7 @@ from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.answers.pending import TOO_LATE
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, CommandOutcome, KeyPress, SetAwayMode
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.screens.terminals import question
 from tests.agents.screens.test_evidence_screens import text
 from tests.support.screens.fleets import NOW, FakeClient, fleet

@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.agents.channels.diffs import NO_FILE, build_unified_diff
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.screens.answers.edits import shorten_edit, shorten_summary
 from tests.answers.screens.test_safe_answers import door
 from tests.support.screens.scenes import open_scene

@@ -12,7 +12,7 @@ from sot_tui.engine.client import CommandOutcome, MarkTurnSeen, SnoozeWaitingAge
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.services import TerminalServices
-from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from tests.answers.request_scene import SESSION, core, returning, show_terminals
 from tests.support.screens.fleets import NOW, agents, entry
 from tests.support.screens.scenes import Scene

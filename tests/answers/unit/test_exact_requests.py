@@ -9,7 +9,7 @@ from sot_tui.agents.channels import blanks, hook_forms
 from sot_tui.agents.channels.request_form import format_name_value_lines
 from sot_tui.engine.answers.pending import PendingRequest
 from sot_tui.engine.client import TerminalDialogContent
-from sot_tui.fleet.values import KEYS, PendingAgentRequest
+from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
 from sot_tui.notify.phone import buttons
 from sot_tui.notify.phone.risk import PhoneApprovalLevel, RiskAssessment
 from sot_tui.notify.settings import PushTarget

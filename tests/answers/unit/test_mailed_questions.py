@@ -12,7 +12,7 @@ from sot_tui.comm import questions
 from sot_tui.engine.answers import mail_questions
 from sot_tui.engine.client import AnswerAgentRequest, SendMessage
 from sot_tui.fleet.open_questions import convert_mailed_question_to_request
-from sot_tui.fleet.values import InboxSummary
+from sot_tui.fleet.values.mail import InboxSummary
 from tests.answers.request_scene import core, show_terminals
 from tests.support.screens.fleets import unread_summary
 from tests.support.screens.scenes import Scene

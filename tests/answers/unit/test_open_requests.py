@@ -25,7 +25,9 @@ from sot_tui.engine.planned.judge import POLL_SECS
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import InboxSummary, PendingAgentRequest, RowSnapshot
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.requests import PendingAgentRequest
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wake.choices import OptionSelectionMethod, ParsedDialog
 from tests.answers.request_scene import SESSION, core, returning, show_session, show_terminals
 from tests.support.screens.fleets import NOW

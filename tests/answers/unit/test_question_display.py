@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.agents.channels import effects
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.screens.answers import confirmations, edits, plan, questions, rows
 from sot_tui.screens.answers.ticks import TickedOptions
 

@@ -27,30 +27,16 @@ from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.turns.values import AgentTurn, TurnState
-from sot_tui.fleet.values import (
-    Absence,
-    AgentStateWhenSnoozed,
-    Continuation,
-    EngineRole,
-    Fleet,
-    FormatWarning,
-    InboxSummary,
-    MailCountStatus,
-    MailNoticeFailure,
-    PeerQuestion,
-    PendingAgentRequest,
-    PromptQueue,
-    QueuedPrompt,
-    RegistryEntry,
-    RegistryLockPhase,
-    RegistryLockRemoval,
-    RegistryLockState,
-    RegistryReadResult,
-    RegistryReadStatus,
-    RowSnapshot,
-    ServiceFailure,
-    State,
-)
+from sot_tui.fleet.values.attention import Absence, AgentStateWhenSnoozed
+from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus, MailNoticeFailure, PeerQuestion
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockRemoval, RegistryLockState
+from sot_tui.fleet.values.requests import PendingAgentRequest
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import FormatWarning, RowSnapshot
 from sot_tui.pulls.values import CombinedRequestPart, PullRequest, PullRequestStatus, ReturnedTask
 from tests.support.examples import given_few_or_many
 

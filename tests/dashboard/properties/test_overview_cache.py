@@ -20,17 +20,13 @@ from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import Roster, get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks
-from sot_tui.fleet.values import (
-    MAIL,
-    Fleet,
-    InboxSummary,
-    PendingAgentRequest,
-    PromptQueue,
-    QueuedPrompt,
-    RegistryEntry,
-    RowSnapshot,
-    State,
-)
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from sot_tui.screens.list.entry_text import EntryTextCache, collect_entry_text
 from sot_tui.screens.window_state import DashboardState

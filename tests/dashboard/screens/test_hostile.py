@@ -34,17 +34,10 @@ from sot_tui.engine.client import (
     ThreadPage,
     ThreadSummary,
 )
-from sot_tui.fleet.values import (
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    RegistryLockPhase,
-    RegistryLockRemoval,
-    RegistryLockState,
-    RegistryReadResult,
-    RegistryReadStatus,
-    ServiceFailure,
-)
+from sot_tui.fleet.values.engine import ServiceFailure
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockRemoval, RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs import palette
 from sot_tui.screens.dialogs.name_and_note import NameAndNoteDialog
@@ -61,6 +54,8 @@ from tests.support.screens.scenes import Scene, open_scene, press, terminal
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
+
+    from sot_tui.fleet.values.fleet import Fleet
 
 WIDTHS = (200, 80, 50)
 _KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "widths": HOSTILE[6:11] + HOSTILE[13:14]}

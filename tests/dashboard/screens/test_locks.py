@@ -11,7 +11,8 @@ from sot_tui.comm.lock_inspection import RegistryLockReclaimMarkers
 from sot_tui.engine import client as commands
 from sot_tui.engine.client import RegistryAndInboxLockStates
 from sot_tui.fleet.proc_locks import InboxLockScan
-from sot_tui.fleet.values import EngineRole, RegistryLockRemoval, RegistryLockState
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.registry_lock import RegistryLockRemoval, RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen

@@ -8,7 +8,7 @@ import pytest
 from textual.widgets import Input
 
 from sot_tui.engine.client import LoadDrafts, SavedDraft, SavedDraftList
-from sot_tui.fleet.values import EngineRole, RegistryLockState
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
@@ -16,6 +16,8 @@ from tests.support.screens.fleets import DEAD_HOLDER_LOCK, OTHER_MACHINE_LOCK, F
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
+
+    from sot_tui.fleet.values.registry_lock import RegistryLockState
 
 SIZE = (200, 40)
 

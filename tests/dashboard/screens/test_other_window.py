@@ -11,7 +11,8 @@ from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.fleet.values import EngineRole, RegistryLockPhase
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.list import wording

@@ -7,14 +7,10 @@ from sot_tui.engine.client import RegistryAndInboxLockStates
 from sot_tui.fleet.proc_locks import InboxLockScan
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
-from sot_tui.fleet.values import (
-    EngineRole,
-    Fleet,
-    RegistryLockRemoval,
-    RegistryReadResult,
-    RegistryReadStatus,
-    ServiceFailure,
-)
+from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockRemoval
 from tests.support.screens.fleets import (
     DEAD_HOLDER_LOCK,
     ENTRIES,

@@ -12,7 +12,7 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.mail.screen import MessagesScreen

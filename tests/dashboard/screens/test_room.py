@@ -17,7 +17,7 @@ from textual.strip import Strip
 from textual.timer import Timer
 
 from sot_tui import screens
-from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.mail import screen as mail_screen

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 from textual.geometry import Size
 
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.list import agent_list, answering, selection
 from sot_tui.screens.list.availability import ActionAvailability
 from sot_tui.screens.list.focus import terminal_focus

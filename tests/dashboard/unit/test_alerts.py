@@ -14,7 +14,8 @@ from sot_tui.engine.client import EventLogEntry, EventLogPage, EventTopic
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionItem, AttentionReason
 from sot_tui.fleet.turns.events import Turn, TurnTracker
-from sot_tui.fleet.values import Fleet, RegistryReadStatus
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from sot_tui.screens import alerts
 from sot_tui.screens.event_reader import EventLogReader
 from sot_tui.screens.window_state import DashboardState

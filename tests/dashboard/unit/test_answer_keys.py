@@ -5,7 +5,7 @@ import pytest
 from sot_tui.agents.channels.effects import ALLOW_ONCE, DENY
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, TerminalDialogContent
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.screens.answers import questions
 from sot_tui.screens.list import replying
 from sot_tui.screens.terminals.question_placement import ShownQuestionState

@@ -10,7 +10,8 @@ from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.status.attention import AttentionReason
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.last_turn import get_turn
-from sot_tui.fleet.values import InboxSummary, MailCountStatus, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens import show
 from sot_tui.screens.list import arranging, entry_rows, entry_text, titles, wording
 from sot_tui.screens.list.empty_list import format_empty_list_text

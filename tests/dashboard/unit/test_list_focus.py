@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import KeyPress, MarkTurnSeen
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.list import pane_actions, replying
 from sot_tui.screens.widgets.lines import LineList

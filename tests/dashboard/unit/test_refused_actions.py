@@ -3,7 +3,7 @@
 import pytest
 
 from sot_tui.agents.report import REPORT, StatusReport
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock
 from tests.support.screens.fleets import NOW, agents, entry, unread_summary
 from tests.support.screens.night import Night

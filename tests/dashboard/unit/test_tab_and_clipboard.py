@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.fleet.values import RegistryReadResult
+from sot_tui.fleet.values.registry import RegistryReadResult
 from sot_tui.screens import alerts, clipboard, terminal_tab
 from sot_tui.screens.machines.status import MachineOutage
 from sot_tui.screens.window_state import DashboardState

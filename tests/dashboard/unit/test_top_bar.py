@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from sot_tui.screens.mail.drafts import Draft
 from sot_tui.screens.widgets.status_lines import StuckLockBanner
 from sot_tui.screens.widgets.top_bar import TopBar

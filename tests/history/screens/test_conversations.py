@@ -17,7 +17,7 @@ from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CreateRow, GetResumeCommand, StopAgentTerminal
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from tests.support.machine import machine
 from tests.support.screens.fleets import FakeClient, fleet

@@ -21,7 +21,7 @@ from sot_tui.engine.client import (
     SendBroadcast,
     SendMessage,
 )
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.mail.compose import (

@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
     ThreadPage,
     ThreadSummary,
 )
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.machines.status import MachineOutage
 from sot_tui.screens.mail import compose, editor, listings
 from sot_tui.screens.mail.drafts import Draft

@@ -26,7 +26,7 @@ from sot_tui.engine.client import (
     ThreadPage,
     ThreadSummary,
 )
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.mail.listings import SearchResults
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, fleet, inbox_message
 from tests.support.screens.pictures import assert_snapshot_when, open_fleet, parametrize_states

@@ -12,7 +12,7 @@ import pytest
 from textual.app import SuspendNotSupported
 
 from sot_tui.engine.client import CreateTempFileForEditor, EditorTempFile, MessageBody, ReadAndDeleteEditorFile
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.mail import editor
 from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import FakeClient

@@ -25,7 +25,10 @@ from sot_tui.engine.commands import HANDLERS, CommandContext, CommandHandler
 from sot_tui.engine.mail import commands as mail_commands, operator, search
 from sot_tui.engine.mail.mail_service import MailService, create_mail_service
 from sot_tui.engine.mail.user_store import UserMailStore
-from sot_tui.fleet.values import EngineRole, InboxSummary, PendingAgentRequest, RegistryEntry
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.requests import PendingAgentRequest
 
 __all__ = ["mail_commands"]  # importing it registers its handlers
 pytestmark = pytest.mark.guard

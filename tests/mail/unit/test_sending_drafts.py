@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
     UploadAttachment,
 )
 from sot_tui.fleet.planned.conditions import AT, StartCondition
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.mail import compose, quoting
 from sot_tui.screens.mail.drafts import Draft, make_draft_key_for_many_recipients
 from sot_tui.screens.prompts import recipients, sending

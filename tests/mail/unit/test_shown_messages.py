@@ -18,7 +18,7 @@ from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.mail import commands as mail_commands, user_store
 from sot_tui.engine.mail.mail_service import create_mail_service
 from sot_tui.fleet import opened_mail, unopened_mail
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from tests.mail.unit.conftest import Mailroom
 from tests.mail.unit.users_mail import ME, UsersMail
 from tests.support.fake_system import EPOCH

@@ -13,7 +13,8 @@ from sot_tui.comm import inbox
 from sot_tui.engine.mail import stalls
 from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.needs import list_items_needing_user
-from sot_tui.fleet.values import InboxSummary, MailNoticeFailure, RegistryEntry
+from sot_tui.fleet.values.mail import InboxSummary, MailNoticeFailure
+from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.wake import policy, prompt
 from sot_tui.wake.intake import NOT_READING, InputIntake
 from tests.prompts.delivery.test_typing import Terminal, box

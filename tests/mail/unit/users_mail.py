@@ -13,7 +13,9 @@ from sot_tui.engine.mail.mail_service import MailService
 from sot_tui.engine.mail.threads import ThreadReader
 from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.fleet import unopened_mail
-from sot_tui.fleet.values import EngineRole, Fleet, RegistryEntry
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
 from tests.support.fake_system import EPOCH
 
 ME = "operator-box"

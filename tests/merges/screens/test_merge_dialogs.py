@@ -21,18 +21,23 @@ from sot_tui.engine.client import (
     UncommittedFile,
 )
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.merges import landing_dialog, plan_dialog
 from sot_tui.screens.merges.file_choice import FileChoice
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.merges.target_picker import TargetBranchPicker
+from sot_tui.screens.terminals import live
 from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.scenes import open_scene
 
-pytestmark = [pytest.mark.guard, pytest.mark.shorten(landing_dialog, OUTPUT_POLL_SECS=3600)]
+pytestmark = [
+    pytest.mark.guard,
+    pytest.mark.shorten(landing_dialog, OUTPUT_POLL_SECS=3600),
+    pytest.mark.shorten(live, RETRY_SECS=0),
+]
 
 AGENT = "row:shop-wt-coupons"
 HOSTILE = "x\x1b[2J"

@@ -20,7 +20,7 @@ from sot_tui.engine.client import (
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.merges import follow_up, opening, progress_text
 from sot_tui.screens.window_state import DashboardState
 from tests.support.screens.fleets import NOW

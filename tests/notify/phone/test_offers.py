@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify.phone import buttons, offers, risk, switch
 from sot_tui.notify.phone.listener import PhoneTapListener
 from sot_tui.notify.settings import PushTarget

@@ -15,7 +15,8 @@ from sot_tui.engine.command_types.answers import KeyboardOnlyDialogs
 from sot_tui.engine.notify import phone as phone_service, pushing, services as notifications
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
-from sot_tui.fleet.values import InboxSummary, MailCountStatus, PendingAgentRequest
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify import decision_log, engine_pushes, quiet, settings, unhooked_needs
 from sot_tui.notify.decide import DONE, PushNotification
 from sot_tui.notify.decision_log import PushSendResult

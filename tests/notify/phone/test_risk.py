@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.fleet.values import PendingAgentRequest
+from sot_tui.fleet.values.requests import PendingAgentRequest
 from sot_tui.notify.phone import harmless_commands, risk
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
 

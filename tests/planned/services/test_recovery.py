@@ -8,7 +8,7 @@ from sot_tui.engine.planned.places import Places
 from sot_tui.engine.planned.recovery import MAX_RESTARTS, SETTLE_SECS, TaskRecovery
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
-from sot_tui.fleet.values import Continuation, PromptQueue
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue
 from tests.planned.stand_ins import (
     AGENT,
     CHECKING,

@@ -10,7 +10,7 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
-from sot_tui.fleet.values import InboxSummary
+from sot_tui.fleet.values.mail import InboxSummary
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.planned.stand_ins import (
     AGENT,

@@ -18,7 +18,7 @@ from sot_tui.engine.terminals.row import TerminalPhase, TerminalRequestRefused
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.conditions import IN_TURN, ConditionVerdict, StartCondition
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, STARTING, WAITING, StoredTask, TaskFileContents
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from tests.planned.stand_ins import AGENT, FOLDER, NOW, ROW, STARTED, engine, make_task
 from tests.support.simulated_engine import settle
 

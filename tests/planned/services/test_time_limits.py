@@ -22,7 +22,8 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.planned.task_file import RUNNING, STARTING, StoredTask
-from sot_tui.fleet.values import MAIL, InboxSummary, PendingAgentRequest
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
 from tests.lifecycle.test_waits import ENTRY
 from tests.planned.stand_ins import FINISHED, NOW, ROW, engine, make_queue, make_task
 from tests.support.simulated_engine import settle

@@ -21,7 +21,7 @@ from sot_tui.fleet.queue_file import (
     StoredPromptQueue,
     write_queue_file,
 )
-from sot_tui.fleet.values import Continuation
+from sot_tui.fleet.values.prompts import Continuation
 from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH, FakeMachine
 

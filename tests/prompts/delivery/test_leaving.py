@@ -12,7 +12,9 @@ from sot_tui.engine.daemon import hand_over
 from sot_tui.fleet.merges import MergeQueueEntry
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.status.reviews import RUNNING, AgentReview
-from sot_tui.fleet.values import Fleet, PromptQueue, QueuedPrompt, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.prompts.prompt_scene import ENDED, SESSION
 from tests.support.fake_system import EPOCH

@@ -10,7 +10,7 @@ from sot_tui.engine.prompts import queues, route
 from sot_tui.engine.prompts.queues import PromptQueueStore, hold_after_interrupt
 from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict
 from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, UNDELIVERED, StoredPrompt, StoredPromptQueue, queue_file_path
-from sot_tui.fleet.values import Continuation
+from sot_tui.fleet.values.prompts import Continuation
 from tests.prompts.prompt_scene import API, ENDED, LATER, make_prompt
 
 pytestmark = pytest.mark.guard

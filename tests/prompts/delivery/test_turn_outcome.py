@@ -9,7 +9,9 @@ from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptR
 from sot_tui.engine.prompts.worker import PromptQueueWorker
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RegistryEntry, State
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.states import State
 
 FAILED = RegistryEntry("api", state=State.ERROR, status_at="2026-01-01T00:00:00Z")
 FLEET = Fleet(registry_entries={FAILED.handle: FAILED})

@@ -13,7 +13,8 @@ from sot_tui.engine.prompts import route
 from sot_tui.engine.prompts.continue_records import ContinueRecord, ContinueRecords
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.fleet.queue_file import AGENT_ENDED, BY_USER, INTERRUPTED, UNDELIVERED, read_queue_file
-from sot_tui.fleet.values import Continuation, RegistryEntry
+from sot_tui.fleet.values.prompts import Continuation
+from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.wake.input_box import DRAFT
 from tests.prompts.prompt_scene import API, ENDED, LATER, SESSION, make_prompt
 from tests.support.fake_system import EPOCH

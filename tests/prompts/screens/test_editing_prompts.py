@@ -20,7 +20,7 @@ from sot_tui.engine.client import (
     UploadAttachment,
 )
 from sot_tui.fleet.planned.conditions import NOW
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.screens import clipboard
 from sot_tui.screens.mail import editor
 from sot_tui.screens.prompts import box as prompt_box

@@ -4,7 +4,8 @@ from sot_tui.agents.report import IDLE, REPORT, StatusReport
 from sot_tui.engine.prompts.routes import CONNECT_SECS, PromptRouter
 from sot_tui.fleet.queue_file import StoredPrompt
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.simulated_engine import simulation
 

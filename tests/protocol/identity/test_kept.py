@@ -19,7 +19,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import snoozes, unopened_mail
-from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.notify import settings
 from tests.protocol.identity.test_sockets import findings
 from tests.support.polling import eventually

@@ -8,7 +8,7 @@ import pytest
 
 from sot_tui.agents import claude
 from sot_tui.comm.home import CommHome
-from sot_tui.fleet.values import KEYS
+from sot_tui.fleet.values.requests import KEYS
 from sot_tui.setup import live_agent_test
 from sot_tui.setup.self_test import proofs
 from tests.setup.unit.stand_ins import problems, subject, write

@@ -75,18 +75,12 @@ from sot_tui.engine.history import service as history_commands
 from sot_tui.engine.system import machine_setup
 from sot_tui.fleet.from_registry import parse_agent
 from sot_tui.fleet.proc_locks import InboxLockHolders, InboxLockScan, ProcessUsingInboxLock
-from sot_tui.fleet.values import (
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    RegistryEntry,
-    RegistryLockPhase,
-    RegistryLockState,
-    RegistryReadResult,
-    RegistryReadStatus,
-    RowSnapshot,
-    State,
-)
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -10,7 +10,7 @@ from sot_tui.engine.client import CheckOutput, ConversationPage, ReadCheckOutput
 from sot_tui.fleet.planned.conditions import AFTER, MERGED, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Absence
+from sot_tui.fleet.values.attention import Absence
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene, open_scene, press
 

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from textual.pilot import Pilot
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 HOST = "box"
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))

@@ -14,7 +14,8 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
-from sot_tui.fleet.values import PromptQueue, QueuedPrompt, RowSnapshot
+from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.screens.app import SotApp
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.fleets import NOW, FakeClient, agents, entry, fleet, unread_summary

@@ -17,7 +17,8 @@ from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import hand_over
 from sot_tui.engine.planned import stay_awake
 from sot_tui.engine.service_supervisor import cancel_and_wait
-from sot_tui.fleet.values import Fleet, RegistryEntry
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.screens import actions
 from sot_tui.screens.mail import editor
 from sot_tui.screens.terminals.reserved_keys import KeysReservedForDashboard

@@ -21,7 +21,7 @@ from sot_tui.engine.terminals.capsule.capsule_start import CapsuleStartFailure
 from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.row import TerminalPhase as Phase
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from tests.support.simulated_engine import run_inline, settle
 from tests.terminals.rows.fake_capsules import bench, monitored
 

@@ -8,7 +8,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import NewTerminalSpec
 from sot_tui.fleet.turns.events import Turn
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.e2e

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.registry_json import Registry
     from sot_tui.engine.terminals.row_manager import RowManager
-    from sot_tui.fleet.values import MailNoticeFailure
+    from sot_tui.fleet.values.mail import MailNoticeFailure
     from tests.terminals.rows.real_rows import RowManagerFactory
 
 pytestmark = [pytest.mark.daemon, pytest.mark.e2e, pytest.mark.usefixtures("forked_subprocesses")]

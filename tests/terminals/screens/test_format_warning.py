@@ -1,7 +1,7 @@
 """The pane warns of a screen or log that is not understood."""
 
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import FormatWarning
+from sot_tui.fleet.values.terminals import FormatWarning
 from tests.support.screens.fleets import fleet_with_rows
 from tests.support.screens.pictures import open_fleet
 from tests.support.screens.pilot import render_screen_lines

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from syrupy.assertion import SnapshotAssertion
 
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 pytestmark = pytest.mark.usefixtures("one_time_zone")
 TO_IT = ("slash", *"r-l", "enter")

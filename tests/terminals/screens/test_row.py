@@ -6,7 +6,7 @@ import pytest
 from textual import events
 
 from sot_tui.engine.client import KeyPress, MouseInput
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.terminals.view import TerminalView
 from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.pilot import render_screen_lines

@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sot_tui.engine.control_socket.ops.admission import ClientHello, ClientRole
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire import client as wire
 
 if TYPE_CHECKING:

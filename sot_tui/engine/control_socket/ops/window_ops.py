@@ -46,7 +46,7 @@ from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.reading.terminal_lists import encode_terminal_as_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.notify import settings, unhooked_needs
 from sot_tui.notify.phone import switch
 from sot_tui.wire import client as wire

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.planned.warnings.values import PlanWarning
-    from sot_tui.fleet.values import Fleet
+    from sot_tui.fleet.values.fleet import Fleet
 
 
 class BaseReport(NamedTuple):

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
-    from sot_tui.fleet.values import RowSnapshot
+    from sot_tui.fleet.values.terminals import RowSnapshot
 
 _ALLOWED = "its screen allows typing one"
 _ALLOWED_IF_STILL = f"{_ALLOWED}, if it holds still"

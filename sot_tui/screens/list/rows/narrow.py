@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.fleet.overview import AgentListSection
 from sot_tui.fleet.status.attention import AttentionReason
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.list import arranging
 from sot_tui.screens.list.entry_text import join_word_and_notes

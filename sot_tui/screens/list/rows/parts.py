@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.list import wording
 from sot_tui.screens.widgets.lines import StyledTextSpan

@@ -9,7 +9,7 @@ from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.terminals import dialog_facts
-from sot_tui.fleet.values import RegistryReadResult
+from sot_tui.fleet.values.registry import RegistryReadResult
 from tests.agents.unit.engine.registry_scene import load_registry
 from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, running, scene
 

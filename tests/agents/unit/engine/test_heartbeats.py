@@ -14,7 +14,7 @@ from sot_tui.engine.command_types.locks import PauseRegistryWrites
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.fleet_events import RegistryLoadFailed
 from sot_tui.engine.mail.mail_service import create_mail_service
-from sot_tui.fleet.values import RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry
 from tests.support.state_scene import make_row, running, scene, stamp
 

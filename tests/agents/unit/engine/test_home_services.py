@@ -14,7 +14,7 @@ from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.comm.initializer import MailFolderInitializer
 from sot_tui.engine.comm.registry_observer import RegistryAndLockReader
 from sot_tui.engine.mail.user_store import open_user_store
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from tests.agents.unit.engine.registry_scene import forget_cleared_locks, load_registry, lock_registry
 from tests.support.state_scene import make_fleet, running, scene
 

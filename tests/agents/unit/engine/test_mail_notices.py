@@ -13,7 +13,7 @@ from sot_tui.caller import announced_mail
 from sot_tui.caller.server_notice import build_server_notice
 from sot_tui.comm import inbox
 from sot_tui.engine.mail import notices as mail_notices
-from sot_tui.fleet.values import InboxSummary
+from sot_tui.fleet.values.mail import InboxSummary
 from tests.support.simulated_engine import run_inline
 from tests.support.state_scene import (
     NOW,

@@ -17,7 +17,7 @@ from sot_tui.base import paths
 from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.sessions import process_exits, session_watch
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, running, scene
 
 __all__ = ["scene"]

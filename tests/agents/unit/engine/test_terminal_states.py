@@ -21,7 +21,7 @@ from sot_tui.engine.turns.unfinished import UnfinishedTurnStore
 from sot_tui.fleet.reading import scan
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.turns.events import Turn
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wake import dialog
 from tests.support.definitions import KnowsBuiltInAgents
 from tests.support.simulated_engine import run_inline

@@ -19,17 +19,11 @@ from sot_tui.fleet.status.attention import (
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import (
-    KEYS,
-    MAIL,
-    Continuation,
-    Fleet,
-    InboxSummary,
-    PendingAgentRequest,
-    PromptQueue,
-    QueuedPrompt,
-    State,
-)
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.requests import KEYS, MAIL, PendingAgentRequest
+from sot_tui.fleet.values.states import State
 from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from tests.agents.unit.fleet.sample_agents import feedback, first, list_agents, session
 from tests.support.screens.fleets import NOW

@@ -12,7 +12,9 @@ from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import session_matching
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
-from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 NOW = 1000.0
 ROW = RowSnapshot("ws-1", "shop", "shop", "/src/shop", "claude", "ready", "shop-box", is_agent=True)

@@ -17,7 +17,9 @@ from sot_tui.base.clock import format_timestamp
 from sot_tui.base.disk import Disk
 from sot_tui.fleet import from_registry
 from sot_tui.fleet.evidence import AgentStateInputs, Moment, derive_agent_state, derive_state_ignoring_background_tasks
-from sot_tui.fleet.values import Fleet, RowSnapshot, State
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.notify import unhooked_needs
 
 SESSIONS = Path(__file__).parents[3] / "data" / "sessions"

@@ -26,19 +26,12 @@ from sot_tui.fleet.status.attention import (
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import classify_terminal_program
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import (
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    MailNoticeFailure,
-    RegistryEntry,
-    RegistryLockPhase,
-    RegistryLockState,
-    RegistryReadResult,
-    RegistryReadStatus,
-    RowSnapshot,
-    State,
-)
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus, MailNoticeFailure
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 NOW = 1_780_000_000.0
 

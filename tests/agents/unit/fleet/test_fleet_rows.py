@@ -20,15 +20,11 @@ from sot_tui.fleet.status.attention import collect_attention_items, compute_dash
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import (
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    RegistryLockPhase,
-    RegistryLockState,
-    RowSnapshot,
-    State,
-)
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 NOW = 1_780_000_000.0
 API = RowSnapshot("ws-api-1", "api", "Api", "/src/api", "none", "ready")

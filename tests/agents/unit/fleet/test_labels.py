@@ -13,7 +13,9 @@ from sot_tui.fleet.queries import agent_names, filters
 from sot_tui.fleet.queries.agent_names import resolve_agent
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.verbs.shared import agent_lookup
 from tests.agents.unit.fleet.sample_agents import session
 from tests.support.screens.fleets import agents, entry, fleet

@@ -15,7 +15,8 @@ from sot_tui.base import config
 from sot_tui.comm import frames, registry
 from sot_tui.fleet import from_registry, snoozes
 from sot_tui.fleet.reading import scan
-from sot_tui.fleet.values import STUCK_LOCK_SECS, AgentStateWhenSnoozed, Fleet, RegistryLockPhase
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+from sot_tui.fleet.values.registry_lock import STUCK_LOCK_SECS, RegistryLockPhase
 from sot_tui.verbs.shared import fleet_snapshot
 from sot_tui.wire import endpoints
 from tests.support.fake_system import JumpingClock
@@ -24,6 +25,7 @@ from tests.support.mailbox import TS, mail_home
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
+    from sot_tui.fleet.values.fleet import Fleet
 
 ENTRIES: st.SearchStrategy[dict[str, object]] = st.dictionaries(
     st.sampled_from(["a", "b", "c", "ä\n"]),

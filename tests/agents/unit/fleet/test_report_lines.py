@@ -17,7 +17,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze, get_reason_agent_needs_user
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.notify.unhooked_needs import build_pushes_for_waiting_agents
 from sot_tui.screens.list.replying import list_agents_to_prompt
 from tests.support.state_scene import NOW, make_entry, make_fleet, make_row, stamp

@@ -13,7 +13,10 @@ from sot_tui.base.disk import Disk
 from sot_tui.fleet import needs, session_matching
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import KEYS, Fleet, PendingAgentRequest, RegistryEntry, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.requests import KEYS, PendingAgentRequest
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 def session(pid, since):

@@ -13,7 +13,7 @@ from sot_tui.comm import questions, registry
 from sot_tui.fleet import from_registry, open_questions
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.reading import scan
-from sot_tui.fleet.values import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from sot_tui.wire import endpoints
 from tests.support.state_scene import scene
 

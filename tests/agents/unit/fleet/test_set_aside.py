@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from tests.support.fake_system import MountedDisk
 
 if TYPE_CHECKING:

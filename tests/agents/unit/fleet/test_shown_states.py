@@ -15,7 +15,8 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.limit_notices import find_unreported_usage_limits
 from sot_tui.fleet.status.reviews import AgentReview
 from sot_tui.fleet.status.unmerged import find_unmerged_work
-from sot_tui.fleet.values import PendingAgentRequest, State
+from sot_tui.fleet.values.requests import PendingAgentRequest
+from sot_tui.fleet.values.states import State
 from sot_tui.pulls.values import PullRequest, PullRequestStatus
 from tests.agents.unit.fleet.sample_agents import first, session
 from tests.support.screens.fleets import agents, entry, fleet

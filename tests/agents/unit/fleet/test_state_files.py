@@ -11,7 +11,7 @@ from sot_tui.base.json_file import DamagedFileError
 from sot_tui.fleet import former_names, queue_file, snoozes, unopened_mail
 from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from tests.support.state_scene import scene
 
 __all__ = ["scene"]

@@ -10,7 +10,12 @@ from sot_tui.fleet.evidence import COMMAND_SECS
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.events import SESSION_FILES_SERVICE, Turn, TurnTracker, list_settled_needs
-from sot_tui.fleet.values import Fleet, InboxSummary, RegistryEntry, RowSnapshot, ServiceFailure, State
+from sot_tui.fleet.values.engine import ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 from tests.agents.unit.fleet.sample_agents import session
 from tests.support.state_scene import LIMIT, NOW, make_entry, make_fleet, make_row, stamp
 

@@ -15,7 +15,7 @@ from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.unopened_mail import UnopenedMessage
-from sot_tui.fleet.values import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from tests.support.state_scene import scene
 
 __all__ = ["scene"]

@@ -13,7 +13,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet import mail_notice_failures
-from sot_tui.fleet.values import MailNoticeFailure
+from sot_tui.fleet.values.mail import MailNoticeFailure
 from tests.support.fake_system import EPOCH, JumpingClock
 
 if TYPE_CHECKING:

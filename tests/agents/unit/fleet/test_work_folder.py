@@ -5,7 +5,9 @@ import pytest
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 ROW = RowSnapshot("ws-1", "shop", "shop", "/link/shop", "codex", "ready", "shop-box", is_agent=True)
 AGENT = RegistryEntry("shop-box", "box", ROW.id, root="/src/shop")

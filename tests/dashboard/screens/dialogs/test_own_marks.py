@@ -10,7 +10,7 @@ from textual.theme import BUILTIN_THEMES
 
 from sot_tui.comm.home import CommHome
 from sot_tui.fleet.user_marks import AgentAnnotations, UserPreferencesFile
-from sot_tui.fleet.values import EngineRole
+from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens import themes
 from sot_tui.screens.terminals.colours import contrast_ratio
 from tests.support.screens.scenes import Scene, open_scene, press, terminal

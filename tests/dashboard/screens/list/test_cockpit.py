@@ -7,7 +7,7 @@ from hypothesis import given, strategies as st
 
 from sot_tui.engine.client import AnswerDialog, CommandOutcome, KeyPress, MarkTurnSeen, SendMessage, TerminalUnavailable
 from sot_tui.fleet.overview import AgentListSection
-from sot_tui.fleet.values import RegistryLockPhase
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.screens.list import agent_list, arranging
 from sot_tui.screens.list.arranging import AgentListRow, ListRowKind
 from sot_tui.screens.terminals import live, question

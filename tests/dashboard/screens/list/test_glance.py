@@ -10,7 +10,7 @@ import pytest
 from sot_tui.engine.client import BroadcastResult, CommandOutcome, SendBroadcast, SendMessage
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import capture_state_for_snooze
-from sot_tui.fleet.values import ServiceFailure
+from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.show import SanitizedTextWidget

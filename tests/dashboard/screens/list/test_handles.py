@@ -10,7 +10,7 @@ from textual.widgets import Input
 
 from sot_tui.comm import registry
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
 from tests.support.screens.real_engine import dashboard, joined_dashboard, put_entries
 from tests.support.screens.scenes import MANY_AGENTS, Scene, open_scene, press
 

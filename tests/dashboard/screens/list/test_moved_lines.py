@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from sot_tui.engine.client import MarkTurnSeen
-from sot_tui.fleet.values import RegistryLockState
+from sot_tui.fleet.values.registry_lock import RegistryLockState
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.events import EventsScreen

@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base.clock import format_timestamp
 from sot_tui.comm import frames, inbox
 from sot_tui.comm.home import CommHome, ensure_comm_home
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.mail.screen import MessagesScreen
 from tests.support.screens.real_engine import dashboard, entry, joined_dashboard, put_entries, put_row
 

@@ -21,7 +21,7 @@ from sot_tui.engine.client import (
 )
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values import State
+from sot_tui.fleet.values.states import State
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list.nav import AgentListScreen

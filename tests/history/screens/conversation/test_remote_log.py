@@ -15,7 +15,7 @@ from sot_tui.agents.transcripts.reading.entries import TranscriptEntry
 from sot_tui.base import json_values
 from sot_tui.engine.client import ConversationPage, ReadConversationPage
 from sot_tui.engine.history import service
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.screens.conversation import remote_log, rendering, values, view
 from sot_tui.screens.conversation.document import ConversationDocument
 from sot_tui.screens.conversation.remote_log import RemoteTranscriptReader

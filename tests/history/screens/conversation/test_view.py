@@ -17,7 +17,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.reading.entries import NOTE, TranscriptEntry
 from sot_tui.engine.client import AnswerAgentRequest
 from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_id
-from sot_tui.fleet.values import RowSnapshot
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.screens.conversation import document, values, view
 from sot_tui.screens.terminals import question
 from tests.answers.screens.test_requests import ASKED

@@ -13,7 +13,7 @@ from sot_tui.caller import identity, scratch
 from sot_tui.comm import frames, inbox, inbox_pages, registry
 from sot_tui.comm.inbox import InboxReadFailed, MessagesAppended, UnreadCount, UnreadMessageBatch
 from sot_tui.fleet import snoozes
-from sot_tui.fleet.values import AgentStateWhenSnoozed
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.hooks import settings as hook_settings, turn_report
 from sot_tui.setup import scripts
 from sot_tui.wire import daemon_lock

@@ -9,7 +9,10 @@ from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_com
 from sot_tui.engine.client import CommandOutcome, GetResumeCommand, ResumeCommandLine
 from sot_tui.fleet.reading.fleet_deltas import apply_fleet_delta, compute_fleet_delta
 from sot_tui.fleet.reading.terminal_lists import decode_terminal_from_list, encode_terminal_as_list
-from sot_tui.fleet.values import Absence, EngineRole, Fleet, RowSnapshot
+from sot_tui.fleet.values.attention import Absence
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 @pytest.mark.parametrize(

@@ -48,7 +48,9 @@ from sot_tui.engine.control_socket.ops.request import OpReply
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window import socket_client
-from sot_tui.fleet.values import EngineRole, RegistryLockPhase, RegistryReadStatus
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from tests.support.control_client import request_like_script
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, hold_lock, kill, put_entries

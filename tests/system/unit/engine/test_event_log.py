@@ -27,15 +27,11 @@ from sot_tui.engine.fleet_events import (
     UnreadCountsUpdated,
     apply_event_to_fleet,
 )
-from sot_tui.fleet.values import (
-    EngineRole,
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    RegistryEntry,
-    RegistryLockPhase,
-    RegistryLockState,
-)
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
 from tests.support.fake_system import MountedDisk
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.engine import features
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 
 READING = {"look", "mail", "watch", "sessions", "turns", "decisions", "memory"}
 WRITING = {

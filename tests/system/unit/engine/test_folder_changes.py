@@ -15,7 +15,8 @@ from sot_tui.engine.core import EngineCore
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions.session_watch import SessionWatcher
 from sot_tui.engine.terminals.dialogs import TerminalDialogController
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
 from tests.support.polling import eventually
 
 linux = pytest.mark.skipif(sys.platform != "linux", reason="inotify")

@@ -12,7 +12,8 @@ from sot_tui.engine.client import ReadConversationPage, SearchConversations
 from sot_tui.engine.commands import CommandContext
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.history import service as history
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
 from tests.support.fake_session import MachineWithAncestors
 from tests.support.fake_system import JumpingClock, MountedDisk
 

@@ -26,7 +26,9 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.engine.window.host_or_client import RACE_SECS, RECONNECT_SECS
-from sot_tui.fleet.values import EngineRole, Fleet, RowSnapshot
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wire import daemon_lock
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, entry, put_entries

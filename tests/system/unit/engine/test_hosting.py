@@ -44,7 +44,10 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.daemon import hosting
 from sot_tui.engine.service import Engine
-from sot_tui.fleet.values import AgentStateWhenSnoozed, EngineRole, MailCountStatus, RegistryReadStatus
+from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.mail import MailCountStatus
+from sot_tui.fleet.values.registry import RegistryReadStatus
 from tests.support.fake_system import MountedDisk
 from tests.support.polling import eventually
 from tests.support.screens.real_engine import DEADLINE_SECS, hold_lock, kill, put_entries

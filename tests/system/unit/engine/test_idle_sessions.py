@@ -19,7 +19,8 @@ from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.sessions import session_watch
 from sot_tui.engine.sessions.process_exits import ProcessExitWatcher
 from sot_tui.engine.terminals.dialogs import TerminalDialogController
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="pidfd and inotify")

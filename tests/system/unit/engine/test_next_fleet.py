@@ -17,18 +17,12 @@ from sot_tui.engine.fleet_events import (
     UnreadCountsUpdated,
     apply_event_to_fleet,
 )
-from sot_tui.fleet.values import (
-    Fleet,
-    InboxSummary,
-    MailCountStatus,
-    RegistryEntry,
-    RegistryLockPhase,
-    RegistryLockState,
-    RegistryReadResult,
-    RegistryReadStatus,
-    RowSnapshot,
-    State,
-)
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus
+from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
+from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockState
+from sot_tui.fleet.values.states import State
+from sot_tui.fleet.values.terminals import RowSnapshot
 
 ANNA = RegistryEntry("anna", state=State.IDLE)
 BEA = RegistryEntry("bea", state=State.WORKING)

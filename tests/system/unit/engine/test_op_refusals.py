@@ -20,7 +20,10 @@ from sot_tui.engine.control_socket.ops.request import OpContext, OpRequest
 from sot_tui.engine.control_socket.ops.table import build_op_table
 from sot_tui.engine.mail.filer import InboxDeliverySuccess
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.values import Fleet, RegistryEntry, RowSnapshot, ServiceFailure
+from sot_tui.fleet.values.engine import ServiceFailure
+from sot_tui.fleet.values.fleet import Fleet
+from sot_tui.fleet.values.registry import RegistryEntry
+from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.wire import client as wire
 from tests.support.control_client import ControlClient, request_like_script
 from tests.support.fake_row_supervisor import FakeRowSupervisor

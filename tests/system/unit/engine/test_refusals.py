@@ -11,7 +11,7 @@ from sot_tui.engine.control_socket.ops.command_receipts import RemoteCommandResu
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import restart
 from sot_tui.engine.limits.successors import HandOverService
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.reviews.values import ReviewComment
 

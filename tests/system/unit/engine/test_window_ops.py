@@ -42,7 +42,8 @@ from sot_tui.engine.client import (
 )
 from sot_tui.engine.service import Engine
 from sot_tui.fleet import as_json
-from sot_tui.fleet.values import EngineRole, RegistryEntry
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.registry import RegistryEntry
 from tests.support.control_client import DEADLINE_S, ControlClient, hello, request, request_like_script
 from tests.support.in_process_daemon import InProcessDaemon, daemon
 from tests.support.mailbox import mail_home

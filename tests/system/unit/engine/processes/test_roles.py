@@ -15,7 +15,8 @@ from sot_tui.engine.client import DeleteDraft, SendPrompt
 from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import foreground, hosting
 from sot_tui.engine.window import connection, host_or_client, socket_client
-from sot_tui.fleet.values import EngineRole, Fleet
+from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire import daemon_lock, versions
 from sot_tui.wire.daemon_lock import DaemonLockHolder
 from tests.support.fake_session import MachineWithAncestors

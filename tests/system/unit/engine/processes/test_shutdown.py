@@ -19,7 +19,7 @@ from sot_tui.engine.mail.filer import InboxDeliverer, InboxDeliverySuccess
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window import host_or_client
 from sot_tui.engine.window.connection import EngineConnection
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire import client as wire, daemon_lock
 from tests.support.control_client import ControlClient, hello, request
 from tests.support.mailbox import mail_home

@@ -16,7 +16,7 @@ from sot_tui.engine.client import CommandOutcome
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.jobs import worker_main, worker_process
 from sot_tui.engine.jobs.runner import JobRunner
-from sot_tui.fleet.values import Fleet
+from sot_tui.fleet.values.fleet import Fleet
 from tests.support.polling import DEADLINE_SECS, eventually
 from tests.support.simulated_engine import settle, simulate
 

@@ -1,0 +1,1 @@
+"""`Fleet` and its parts, by subject. All are immutable."""

@@ -1,0 +1,32 @@
+"""What the user has put off or has missed: snoozes and absences."""
+
+from __future__ import annotations
+
+from sot_tui.base.json_values import none_as_zero
+from sot_tui.base.light_typing import NamedTuple
+
+
+class AgentStateWhenSnoozed(NamedTuple):
+    """An agent's state and mail when the user snoozed it. The snooze lasts while they are unchanged."""
+
+    state: str = ""
+    """The recorded work state; empty when the entry names none."""
+    status_at: str = ""
+    unread: int = 0
+    oldest: str = ""
+    """The timestamp of the oldest unread message, so that the same number of new messages ends the snooze."""
+
+
+@none_as_zero("since", "until")
+class Absence(NamedTuple):
+    """A time in which the user was away. `since` is None if no absence is known, and `until` while it lasts."""
+
+    since: float | None = None
+    until: float | None = None
+
+    def began_by(self, moment: float | None) -> bool:
+        """Return whether it had begun at that time, which may have been stored in whole seconds."""
+        return self.since is None or (moment is not None and moment >= int(self.since))
+
+    def ended_before(self, moment: float | None) -> bool:
+        return self.until is not None and moment is not None and self.until < moment

@@ -1,0 +1,28 @@
+"""An engine's role, and the failures of its services."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.json_values import json_keys
+from sot_tui.base.light_typing import NamedTuple
+
+
+@json_keys(message="sentence", service="duty")
+class ServiceFailure(NamedTuple):
+    """An ongoing failure of one of the engine's services."""
+
+    service: str
+    message: str
+    since: float
+
+
+class EngineRole(Enum):
+    """Whether an engine runs the services that write to the comm home, or only reads."""
+
+    HOST = "host"
+    """Runs the services: sends the operator's heartbeat, polls, files messages and clears flags."""
+    VIEWER = "viewer"
+    """Only reads while another dashboard runs the services, and takes over when that one exits."""
+    READ_ONLY = "read-only"
+    """Only reads, and never takes over."""

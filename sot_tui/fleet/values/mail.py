@@ -1,0 +1,79 @@
+"""The counts and open questions of an inbox, and why its agent has not been notified."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from sot_tui.base.json_values import json_keys
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.values.requests import PendingAgentRequest
+
+
+class MailCountStatus(Enum):
+    """Whether counting an inbox's unread mail succeeded."""
+
+    UNKNOWN = "not counted yet"
+    COUNTED = "counted"
+    BUSY = "the inbox is being written"
+    FAULT = "could not be counted"
+
+
+class PeerQuestion(NamedTuple):
+    """A question from the address `asker` to the agent `to` that has had no reply yet. Its title is untrusted."""
+
+    id: str
+    asker: str
+    to: str
+    title: str
+    since: float
+
+
+@json_keys(count_status="trust", error="words")
+class InboxSummary(NamedTuple):
+    """The message counts and open questions of one inbox.
+
+    `count_status` says whether the last count succeeded, and so whether the numbers are current.
+    """
+
+    count_status: MailCountStatus = MailCountStatus.UNKNOWN
+    unread: int = 0
+    """Lines past the cursor that are addressed to the handle by someone else; the last good number when not COUNTED."""
+    oldest: str = ""
+    """The sender's timestamp on the oldest unread message; empty if none or unknown."""
+    error: str = ""
+    """Why counting failed; empty otherwise."""
+    total: int = 0
+    """Complete lines in the inbox, for any recipient; the last good number when not COUNTED."""
+    waiting: int = 0
+    """Messages to the user that a poll has listed but the user has not opened; 0 for other handles."""
+    waiting_since: str = ""
+    """The timestamp of the oldest `waiting` message. Without any, that of the oldest news, if `oldest` may not be."""
+    questions: tuple[PendingAgentRequest, ...] = ()
+    """The open questions to the user, oldest first; empty for other handles."""
+    not_news: int = 0
+    """How many of the unread and waiting messages were opened, or are questions that are answered or shown as needs."""
+    asked: tuple[PeerQuestion, ...] = ()
+    """The open questions to an agent, oldest first; empty for the user."""
+    newest_at: float = 0.0
+    """When an agent's newest unread message was sent; 0 from an engine that does not resume tasks for mail."""
+
+    @property
+    def unseen_count(self) -> int:
+        """The number of messages that the recipient has not seen, including those listed by `poll` but not opened."""
+        return max(0, self.unread + self.waiting - self.not_news)
+
+    @property
+    def oldest_unseen_at(self) -> str:
+        """The timestamp of the oldest message that the recipient has not seen.
+
+        Messages that `poll` has listed but that were not opened count too, and are always older than the unread ones.
+        """
+        return self.waiting_since or self.oldest
+
+
+class MailNoticeFailure(NamedTuple):
+    """Why an agent with unread mail has not been notified of it, and since when."""
+
+    reason: str
+    since: float
+    """Seconds since the epoch."""

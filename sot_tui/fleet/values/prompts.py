@@ -1,0 +1,64 @@
+"""The prompts that wait to be sent to an agent."""
+
+from __future__ import annotations
+
+from sot_tui.base.git.turn_mark import TurnMark
+from sot_tui.base.json_values import json_keys
+from sot_tui.base.light_typing import NamedTuple
+from sot_tui.fleet.planned.conditions import NOW, StartCondition
+
+CONTINUE_PROMPT = "continue"
+"""What an agent is sent to go on with a turn that was stopped."""
+
+
+class Continuation(NamedTuple):
+    """Marks a queued "continue" for a stopped turn. It lapses if the agent goes on without it."""
+
+    at: float = 0.0
+    session: str = ""
+    retry: int = 0
+    """Counts from 1 after an error; 0 if it waits for a limit's reset."""
+    max_retries: int = 0
+    stopped_turn: TurnMark | None = None
+
+
+@json_keys(is_sending="sending")
+class QueuedPrompt(NamedTuple):
+    """A prompt from the user that has not been delivered to its agent yet."""
+
+    id: str
+    text: str
+    queued_at: float = 0.0
+    is_sending: bool = False
+    """Delivery has begun, so it can no longer be changed."""
+    when: StartCondition = NOW
+    is_first_task: bool = False
+    """It is the task that the agent was started with."""
+
+
+@json_keys(stuck_agent_key="stuck_line", pause_reason="paused", wait_reason="waiting")
+class PromptQueue(NamedTuple):
+    """The prompts queued for one agent, in delivery order."""
+
+    prompts: tuple[QueuedPrompt, ...] = ()
+    pause_reason: str = ""
+    """Why nothing is sent until the user acts, such as "you pressed Esc"; empty if the queue runs."""
+    wait_reason: str = ""
+    """What delays the next prompt although the agent is idle, such as a draft in its input box."""
+    stuck_agent_key: str = ""
+    """The agent's `wire_key` if a prompt could not be delivered and the user must act."""
+    continuation: Continuation | None = None
+    """Set if a "continue" is queued, and no pause holds it."""
+
+    @property
+    def holds_only_first_task(self) -> bool:
+        """Whether nothing waits but the task that the agent was started with, which the user never chose to queue."""
+        return len(self.prompts) == 1 and self.prompts[0].is_first_task
+
+    @property
+    def due_prompts(self) -> tuple[QueuedPrompt, ...]:
+        """The prompts that do not wait for a start condition."""
+        return tuple(prompt for prompt in self.prompts if not prompt.when.kind)
+
+
+NO_QUEUE = PromptQueue()
