@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """`make demo`: open the dashboard on simulated agents in real terminals, and on a night's list of tasks.
 
-    tools/demo.py                           open the dashboard on agents that work, ask, finish, crash and send mail
+    tools/demo.py                           open the dashboard: Codex reviews Claude Code's work, then more agents come
     tools/demo.py --headless 60             run them for 60 seconds without the dashboard
     tools/demo.py --lock-after 5            seconds of quiet in the registry until a process dies holding its lock (2)
 
@@ -28,6 +28,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import demo_night
+from demo_agent import HOST
 
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.caller import ancestry
@@ -37,7 +38,6 @@ from sot_tui.comm.home import CommHome, ensure_comm_home
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-HOST = "box"
 TOOLS = Path(__file__).resolve().parent
 TEMP_FOLDERS = ("/tmp", "/dev/shm")  # noqa: S108  (a private folder is created in one of them)
 """Candidates for the demo's parent folder. One in which a dead process's lock can be cleared is preferred."""
@@ -92,24 +92,33 @@ class Demo:
         os.environ["STEWARD_NTFY_DISABLED"] = "true"
         os.environ["GIT_CONFIG_NOSYSTEM"] = "1"  # the machine's settings may demand signatures or run hooks
         (self.folder / "home/.claude").mkdir()
+        (self.folder / "home/.codex").mkdir()
         (self.folder / "home/.gitconfig").write_text("[user]\nname = Demo\nemail = demo@example.com\n", "utf-8")
         self._project.mkdir(parents=True)
-        script = TOOLS / "demo_session.py"
         self._alive_descriptor = os.open(self.folder / "alive", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         fcntl.flock(self._alive_descriptor, fcntl.LOCK_EX)
         settings = self.folder / _FOLDERS["XDG_CONFIG_HOME"] / "sot"
         settings.mkdir()
-        # The agents end with the demo, so no daemon needs to stay behind. Some of them work without end, and with the
-        # usual number of places no planned task would ever start.
+        # The agents end with the demo, so no daemon needs to stay behind. With the usual number of places, the
+        # night's tasks would wait for the day's agents.
         (settings / "tui.toml").write_text('on_leave = "never"\nmax_working = 20\n', encoding="utf-8")
-        (settings / "agents").mkdir()
-        start = json.dumps(["-E", "-s", "-X", "utf8", str(script), str(self.folder)], ensure_ascii=False)
-        program = json.dumps(sys.executable, ensure_ascii=False)
-        (settings / "agents/claude.toml").write_text(f"program = {program}\nstart = {start}\n", encoding="utf-8")
+        self._describe_agents(settings / "agents")
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}"
         ensure_comm_home(self.home)
         if error := mounts.write_lock_manager_file_if_hub(self.home, named_hub=True).error:
             raise RefusedError(error)
+
+    def _describe_agents(self, agents_folder: Path) -> None:
+        """Write the agent files that make the engine start the simulated Claude Code and Codex."""
+        python = _to_toml(sys.executable)
+        start = _to_toml(["-E", "-s", "-X", "utf8", str(TOOLS / "demo_claude.py"), str(self.folder)])
+        agents_folder.mkdir()
+        (agents_folder / "claude.toml").write_text(f"program = {python}\nstart = {start}\n", encoding="utf-8")
+        # Where there is no /proc, the engine looks for a thread only in processes with this name.
+        (self.folder / "codex").symlink_to(TOOLS / "demo_codex.py")
+        program = _to_toml(str(TOOLS / "demo_codex.sh"))
+        variables = f"DEMO_PYTHON = {python}\nDEMO_FOLDER = {_to_toml(str(self.folder))}\n"
+        (agents_folder / "codex.toml").write_text(f"program = {program}\n[environment]\n{variables}", encoding="utf-8")
 
     def run_with_dashboard(self) -> int:
         """Open the dashboard and play the demo until it closes. Return its exit code."""
@@ -173,6 +182,10 @@ _FOLDERS = {
     "XDG_DATA_HOME": "data",
     "TMPDIR": "tmp",
 }
+
+
+def _to_toml(value: str | list[str]) -> str:
+    return json.dumps(value, ensure_ascii=False)
 
 
 def _create_demo_folder() -> Path:

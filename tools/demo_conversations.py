@@ -13,10 +13,10 @@ if TYPE_CHECKING:
 
 PAST_CONVERSATIONS = (
     ("docs", 0.3, "Say in the README how to build the site.", "The README now has a section on building."),
-    ("billing", 1, "Why are some invoices off by a cent?", "Each line is rounded. Round once for each tax rate."),
+    ("shop", 1, "Why are some invoices off by a cent?", "Each line is rounded. Round once for each tax rate."),
     ("importer", 3, "The shop's API drops requests. Any ideas?", "Retry with backoff, and send an idempotency key."),
     ("infra", 26, "Which step makes the build so slow?", "Downloading packages takes six minutes. Cache them."),
-    ("billing", 50, "Is it safe to retry a failed payment?", "Only with the same key, or a customer pays twice."),
+    ("shop", 50, "Is it safe to retry a failed payment?", "Only with the same key, or a customer pays twice."),
     ("docs", 700, "How should we handle translations?", "Use one folder for each language, with English as fallback."),
 )
 """Project, hours ago, prompt and answer."""

@@ -1,4 +1,4 @@
-"""Writes the transcript and the session file of a simulated Claude Code session, in the real formats."""
+"""Writes the logs of the simulated Claude Code and Codex, and Claude Code's session file, in the real formats."""
 
 from __future__ import annotations
 
@@ -14,11 +14,22 @@ if TYPE_CHECKING:
 
 VERSION = "2.1.358"
 MODEL = "claude-opus-5-6"
+CODEX_VERSION = "0.177.4"
 TOOL_REJECTED_TEXT = "The user doesn't want to proceed with this tool use. The tool use was rejected."
 
 
+def _format_timestamp(seconds: float) -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + f".{int(seconds % 1 * 1000):03}Z"
+
+
+def _append_record(path: Path, record: dict[str, object]) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("a", encoding="utf-8") as file:
+        print(json.dumps(record, separators=(",", ":")), file=file)
+
+
 class TranscriptWriter:
-    """Appends records to one conversation's log."""
+    """Appends records to the log of one conversation of Claude Code."""
 
     def __init__(self, home: Path, folder: Path, session_id: str = "") -> None:
         self.folder = folder
@@ -33,7 +44,7 @@ class TranscriptWriter:
 
     def add_title(self, title: str) -> None:
         """Record the title that Claude Code generates for a conversation."""
-        self._append({"type": "ai-title", "aiTitle": title, "sessionId": self.session_id})
+        _append_record(self.path, {"type": "ai-title", "aiTitle": title, "sessionId": self.session_id})
 
     def add_tool_call(self, tool: str, **arguments: str) -> str:
         """Record a tool call, and return its id."""
@@ -41,6 +52,9 @@ class TranscriptWriter:
         block = {"type": "tool_use", "id": call_id, "name": tool, "input": arguments}
         self._append_message("assistant", {"model": MODEL, "content": [block], "stop_reason": "tool_use"})
         return call_id
+
+    def add_command(self, command: str) -> str:
+        return self.add_tool_call("Bash", command=command)
 
     def add_tool_result(self, call_id: str, output: str) -> None:
         block = {
@@ -59,11 +73,11 @@ class TranscriptWriter:
     def _append_message(self, role: str, message: dict[str, object]) -> None:
         parent = self._parent
         self._parent = str(uuid.uuid4())
-        now = time.time() - self.seconds_ago
-        timestamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now)) + f".{int(now % 1 * 1000):03}Z"
+        timestamp = _format_timestamp(time.time() - self.seconds_ago)
         record = {"parentUuid": parent, "isSidechain": False, "type": role, "message": {"role": role, **message}}
         metadata = {"userType": "external", "entrypoint": "cli", "cwd": str(self.folder), "sessionId": self.session_id}
-        self._append(
+        _append_record(
+            self.path,
             {
                 **record,
                 "uuid": self._parent,
@@ -71,13 +85,48 @@ class TranscriptWriter:
                 **metadata,
                 "version": VERSION,
                 "gitBranch": "main",
-            }
+            },
         )
 
-    def _append(self, record: dict[str, object]) -> None:
-        self.path.parent.mkdir(parents=True, exist_ok=True)
-        with self.path.open("a", encoding="utf-8") as file:
-            print(json.dumps(record, separators=(",", ":")), file=file)
+
+class RolloutWriter:
+    """Appends records to the log of one thread of Codex. As there, the first turn creates the file."""
+
+    def __init__(self, home: Path, folder: Path, thread_id: str) -> None:
+        self._folder = folder
+        self._thread_id = thread_id
+        self._turn_id = ""
+        sessions = home / ".codex/sessions"
+        new_path = sessions / time.strftime(f"%Y/%m/%d/rollout-%Y-%m-%dT%H-%M-%S-{thread_id}.jsonl")
+        self.path = next(sessions.glob(f"*/*/*/rollout-*-{thread_id}.jsonl"), new_path)
+
+    def add_prompt(self, text: str) -> None:
+        folder = str(self._folder)
+        if not self.path.exists():
+            self._append("session_meta", id=self._thread_id, cwd=folder, cli_version=CODEX_VERSION, source="vscode")
+        self._turn_id = str(uuid.uuid4())
+        self._append("event_msg", type="task_started", turn_id=self._turn_id)
+        self._append("turn_context", turn_id=self._turn_id, cwd=folder, approval_policy="on-request")
+        self._append("response_item", type="message", role="user", content=[{"type": "input_text", "text": text}])
+
+    def add_command(self, command: str) -> str:
+        """Record a call of the shell tool, and return its id."""
+        call_id = f"call_{uuid.uuid4().hex}"
+        arguments = json.dumps({"cmd": command})
+        self._append("response_item", type="function_call", name="exec_command", arguments=arguments, call_id=call_id)
+        return call_id
+
+    def add_tool_result(self, call_id: str, output: str) -> None:
+        framed = f"Process exited with code 0\nOutput:\n{output}"
+        self._append("response_item", type="function_call_output", call_id=call_id, output=framed)
+
+    def add_answer(self, text: str) -> None:
+        """Record the answer that ends a turn."""
+        self._append("response_item", type="message", role="assistant", content=[{"type": "output_text", "text": text}])
+        self._append("event_msg", type="task_complete", turn_id=self._turn_id, last_agent_message=text)
+
+    def _append(self, kind: str, **payload: object) -> None:
+        _append_record(self.path, {"timestamp": _format_timestamp(time.time()), "type": kind, "payload": payload})
 
 
 class SessionFileWriter:

@@ -148,7 +148,7 @@ def test_demo_without_a_terminal_names_the_alternatives() -> None:
 
 
 def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(comm_home: Path) -> None:
-    theirs = f"COPILOT_HOME={Path.home()} CLAUDE_CONFIG_DIR={Path.home()}"
+    theirs = f"COPILOT_HOME={Path.home()} CLAUDE_CONFIG_DIR={Path.home()} CODEX_HOME={Path.home()}"
     terminal = Terminal(comm_home.parent, 140, 70, f"{shlex.quote(DEMO)} --lock-after {NEVER}", env=theirs)
 
     def see(*texts):
@@ -159,14 +159,13 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
 
     try:
         see(
-            "8 need you",
+            "7 need you",
             "1 message",
             "Crashed (exit 134)",
             "Every link works",
-            "Waiting for CI",
-            "billing Cents asks",
+            "Round discounts",
         )
-        see("Coupon expiry", "Running pytest -q")  # only the transcripts have these
+        see("The fix is right.", "Running python bench.py")  # only the transcripts have these
         select("limiter")
         see("Each key gets 600 calls a minute", "Claude Code in the background")
         (folder,) = folders_of(terminal.dashboard_pid())
@@ -178,10 +177,11 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
         see("Answer in your own words")
         terminal.until(lambda: not terminal.has_text("Answer in your own words") or terminal.press("2"), "an answer")
         see("└ next")
-        for name in ("website", "parser"):  # one is idle, and one works until a prompt is queued
+        # One is idle, one works until a prompt is queued, and Codex is prompted through its server.
+        for name, mark in (("website", ">"), ("parser", ">"), ("shop-box", "›")):
             select(name)
             terminal.press("r", *"one", "C-j", *name, "Enter")
-            see(f"> one {name}")
+            see(f"{mark} one {name}")
         terminal.press("H", "Right", "Enter")
         wait_for_demo((folder / "home/.claude/settings.json").exists, "the hooks are the demo's own")
         terminal.until(lambda: terminal.has_text("Notifications are turned off") or terminal.press("P"), "no pushes")
@@ -198,7 +198,7 @@ def test_demo_opens_the_dashboard_in_a_terminal_and_closing_it_ends_everything(c
 def test_quitting_while_the_agents_still_start_leaves_nothing_behind(comm_home: Path) -> None:
     terminal = Terminal(comm_home.parent, 120, 40, shlex.quote(DEMO))
     try:
-        terminal.until(lambda: terminal.has_text("infra"), "the first agent", DEADLINE_SECS)
+        terminal.until(lambda: terminal.has_text("Round discounts"), "the first agent", DEADLINE_SECS)
         (folder,) = folders_of(terminal.dashboard_pid())
         terminal.press("q")
         terminal.until(lambda: terminal.has_text("ended with"), "the end", DEADLINE_SECS)

@@ -49,6 +49,20 @@ class Reader:
         self.terminal.press("Escape")
         self.see_no(text)
 
+    def watch_the_review(self):
+        """It ends before the first key is pressed."""
+        self.see("Codex found a lost cent. It is fixed.")
+        events = (self.folder / "state/sot/tui/events.log").read_text()
+        assert "wake @shop-box: told it by its server" in events
+        assert events.count("woke @shop-wt-rounding-box") == 2
+        self.select("shop", "The fix is right.")
+        self.terminal.press("m")
+        self.see("threads")
+        self.terminal.click("Codex in shop, Claude")
+        self.see("Codex in shop answers", "That loses a cent", "Is it right now?", "The shares always add up")
+        self.leave("threads")
+        assert "sum(shares)" in (self.folder / "home/src/worktrees/shop-wt-rounding/cart.py").read_text()
+
     def answer_a_question(self):
         self.select("infra", "approve Bash: rm -r build")
         self.terminal.answer("rm -r build", "3")
@@ -61,7 +75,7 @@ class Reader:
     def read_and_reply_to_mail(self):
         self.select("mobile", "Release main or next?")
         self.terminal.press("m")
-        self.see("threads", "You are right", "Coupons now expire")
+        self.see("threads", "Coupons now expire")
         self.terminal.click("You, Claude Code · Next release")
         self.see("to Claude Code · Next release", "Only next has the new map")
         # A question that has only just appeared takes no key.
@@ -162,9 +176,10 @@ STEPS = (
 
 
 def follow(steps, folder):
-    terminal = Terminal(folder, 160, 50, shlex.quote(DEMO))
+    terminal = Terminal(folder, 160, 50, shlex.quote(DEMO), env="DEMO_STEP_SECS=0")
     try:
         reader = Reader(terminal)
+        reader.watch_the_review()
         for step in steps:
             step(reader)
         terminal.press("q")
