@@ -136,6 +136,7 @@ class SimulatedClaude(SimulatedAgent[TranscriptWriter]):
             return demo_review.WAITING_AGAIN
         if message.text == demo_review.APPROVAL:
             self.show_input_box(STEP_SECS)
+            run_sot_tui("status", "done")  # a real agent's hook ends the wait
             (self.folder / demo_review.END_MARKER).touch()
             return demo_review.RESULT
         return None
