@@ -136,7 +136,7 @@ class SimulatedAgent(ABC, Generic[Writer]):
     # -- the terminal --------------------------------------------------------------------------------------------------
 
     def greet(self) -> None:
-        self.draw(f"\x1b[?2004h\x1b[1mSimulated {self.name}\x1b[m  It only pretends. Type anything.", "")
+        self.draw(f"\x1b[H\x1b[2J\x1b[?2004h\x1b[1mSimulated {self.name}\x1b[m  It only pretends. Type anything.", "")
         self.report_state("idle")
 
     def report_state(self, state: str, message: str = "") -> None:

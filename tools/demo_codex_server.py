@@ -30,7 +30,7 @@ _WIDE_LENGTHS = {126: 2, 127: 8}
 class ClientConnection(socketserver.StreamRequestHandler):
     """One client, which speaks JSON-RPC over a WebSocket."""
 
-    server: CodexServer  # pyright: ignore[reportIncompatibleVariableOverride]
+    server: CodexServer
 
     def handle(self) -> None:
         with suppress(OSError, ValueError):  # the client has left

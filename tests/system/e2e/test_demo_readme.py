@@ -58,8 +58,8 @@ class Reader:
         self.select("shop", "The fix is right.")
         self.terminal.press("m")
         self.see("threads")
-        self.terminal.click("Codex in shop, Claude")
-        self.see("Codex in shop answers", "That loses a cent", "Is it right now?", "The shares always add up")
+        self.terminal.click_line("Codex in shop, Claude", then="Codex in shop answers")
+        self.see("That loses a cent", "Is it right now?", "The shares always add up")
         self.leave("threads")
         assert "sum(shares)" in (self.folder / "home/src/worktrees/shop-wt-rounding/cart.py").read_text()
 
@@ -76,8 +76,9 @@ class Reader:
         self.select("mobile", "Release main or next?")
         self.terminal.press("m")
         self.see("threads", "Coupons now expire")
-        self.terminal.click("You, Claude Code · Next release")
-        self.see("to Claude Code · Next release", "Only next has the new map")
+        # The threads can move under the click, as the first one is marked as read.
+        self.terminal.click_line("You, Claude Code · Next release", then="to Claude Code · Next release")
+        self.see("Only next has the new map")
         # A question that has only just appeared takes no key.
         self.terminal.until(lambda: self.terminal.has_text("You answer") or self.terminal.press("2"), "it is answered")
         self.see("Got it: next")
