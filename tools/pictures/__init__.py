@@ -6,5 +6,6 @@ Claude Code's format, and the product's own reader takes titles, activities and 
 night's results are simulated too, since they would carry real times and commits.
 
 `day_data`, `terminals`, `evening_data` and `morning_data` hold what is shown. `driver` opens the dashboard on that,
-`day_scenes` and `night_scenes` press the keys, and `svg` draws the result. `__main__` lists the pictures.
+`review_scenes`, `day_scenes` and `night_scenes` press the keys, and `svg` draws the result. `__main__` lists the
+pictures.
 """

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
-from sot_tui.agents.sessions import claude_transcripts
+from sot_tui.agents.sessions import claude_transcripts, codex_files
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.summaries import follower
 from sot_tui.base.clock import format_timestamp
@@ -21,11 +21,14 @@ from sot_tui.fleet.agent_keys import make_conversation_key, make_terminal_agent_
 from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
-from tools.demo_records import TranscriptWriter
-from tools.pictures.terminals import create_terminals
+from tools.demo_records import RolloutWriter, TranscriptWriter
+from tools.pictures.terminals import CODEX_NOTICE, create_terminals
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from contextlib import ExitStack
+
+    from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
 
 
 HOST = "box"
@@ -36,17 +39,20 @@ class SampleTurn(NamedTuple):
     """The last turn of one agent."""
 
     state: str
-    """`?` asks to run a command, `*` runs one, `e` edits a file, `+` has finished, `o` is idle."""
+    """`?` asks to run a command, `*` runs one, `e` edits a file, `~` waits, `+` has finished, `o` is idle."""
     title: str
     text: str
     """The command, the file or the answer."""
     place: str = ""
     """Where the agent runs, if not in one of sot-tui's terminals."""
+    agent: str = "claude"
+    age: float = 240
+    """For how many seconds it has been in this state."""
 
 
 AGENT_TURNS = {
     "infra": SampleTurn("?", "Clean build", "rm -r build && make build"),
-    "docs": SampleTurn("+", "Broken links", "Every link works again."),
+    "docs": SampleTurn("+", "Broken links", "Every link works again.", age=132),
     "api": SampleTurn("*", "Rate limiter", "pytest -q", "tmux 2:api"),
     "billing": SampleTurn("e", "Split invoices", "invoice.py"),
     "shop": SampleTurn("*", "Coupon expiry", "make test"),
@@ -54,42 +60,74 @@ AGENT_TURNS = {
     "mobile": SampleTurn("o", "Next release", "The release notes are ready."),
     "parser": SampleTurn("o", "Faster tokens", "Tokens are read twice as fast."),
 }
-TURNS_IN_TERMINALS = {name: turn for name, turn in AGENT_TURNS.items() if not turn.place}
 
 
-def _build_session(folder: Path, name: str, turn: SampleTurn) -> Session:
-    """Write a turn's transcript, and return the session that the product reads from it."""
-    transcript = TranscriptWriter(folder / "home", Path("/src", name), name)
+def _summarise_claude_turn(home: Path, name: str, turn: SampleTurn) -> ConversationSummary:
+    transcript = TranscriptWriter(home, Path("/src", name), name)
+    transcript.path.unlink(missing_ok=True)
     transcript.add_prompt(turn.title)
     transcript.add_title(turn.title)
-    if turn.state in "+o":
+    if turn.state in "~+o":
         transcript.add_answer(turn.text)
     elif turn.state == "e":
         transcript.add_tool_call("Edit", file_path=turn.text)
     else:
-        transcript.add_tool_call("Bash", command=turn.text)
+        transcript.add_command(turn.text)
+    return follower.summarise_records(transcript.path.read_bytes(), claude_transcripts.FORMAT)
+
+
+def _summarise_codex_turn(home: Path, name: str, turn: SampleTurn) -> ConversationSummary:
+    """Its turn began with a notice of mail."""
+    rollout = RolloutWriter(home, Path("/src", name), name)
+    rollout.path.unlink(missing_ok=True)
+    rollout.add_prompt(CODEX_NOTICE)
+    if turn.state == "o":
+        rollout.add_answer(turn.text)
+    else:
+        rollout.add_command(turn.text)
+    return follower.summarise_records(rollout.path.read_bytes(), codex_files.FORMAT)
+
+
+def _build_session(home: Path, name: str, turn: SampleTurn) -> Session:
+    """Write a turn's transcript, and return the session that the product reads from it."""
+    summarise = _summarise_codex_turn if turn.agent == "codex" else _summarise_claude_turn
     report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.state, IDLE), "", FILE, NOW - 95)
-    session = Session("claude", name, f"/src/{name}", report=report, place=turn.place)
-    return follower.summarise_records(
-        transcript.path.read_bytes(), claude_transcripts.FORMAT
-    ).fill_session_from_summary(session, 0)
+    session = Session(turn.agent, name, f"/src/{name}", report=report, place=turn.place)
+    session = summarise(home, name, turn).fill_session_from_summary(session, 0)
+    return session._replace(reported_at=0.0)  # the transcript has the real time
 
 
-def _build_scene(folder: Path) -> Scene:
-    """Return the terminals and sessions of `AGENT_TURNS`. A working agent's status report has no text."""
-    scene = Scene({name: f"? {turn.text}" if turn.state == "?" else "o" for name, turn in TURNS_IN_TERMINALS.items()})
+def _build_scene(home: Path, turns: Mapping[str, SampleTurn]) -> Scene:
+    """Return the agents' terminals and sessions. A working agent's status report has no text."""
+    in_terminals = {name: turn for name, turn in turns.items() if not turn.place}
+    scene = Scene({name: f"? {turn.text}" if turn.state == "?" else "o" for name, turn in in_terminals.items()})
     rows = dict(scene.fleet.rows)
     sessions = {}
-    for name, turn in AGENT_TURNS.items():
-        session = _build_session(folder, name, turn)
+    for name, turn in turns.items():
+        session = _build_session(home, name, turn)
         sessions[make_conversation_key(session) if turn.place else make_terminal_agent_id(name)] = session
         if row := rows.get(name):
             says = f"approve Bash: {turn.text}" if turn.state == "?" else ""
-            report = row.report._replace(state=session.report.state, summary=says, since=NOW - 240)
-            rows[name] = row._replace(report=report)
+            report = row.report._replace(state=session.report.state, summary=says, since=NOW - turn.age)
+            rows[name] = row._replace(report=report, agent=turn.agent)
     scene.viewers |= create_terminals()
     scene.show(scene.fleet._replace(rows=rows, sessions=sessions))
     return scene
+
+
+def _build_registry_entry(name: str, turn: SampleTurn) -> dict[str, object]:
+    """Return the entry as the agent's hooks would have written it."""
+    entry: dict[str, object] = {"host": HOST, "workspace_id": name, "repo": name, "root": f"/src/{name}"}
+    entry |= {
+        "joined": format_timestamp(NOW - 90_000),
+        "last_seen": format_timestamp(NOW - 8),
+        "status_at": format_timestamp(NOW - turn.age),
+    }
+    if turn.state == "+":
+        return entry | {"state": "done", "done": True}
+    if turn.state == "~":
+        return entry | {"state": "waiting", "waiting": turn.text.partition(": ")[2]}
+    return entry | {"state": "idle"}
 
 
 class SampleMessage(NamedTuple):
@@ -102,33 +140,9 @@ class SampleMessage(NamedTuple):
     kind: MessageKind = MessageKind.DIRECTED
 
 
-EXCHANGE = (
-    SampleMessage(
-        "billing-box",
-        "shop-box",
-        "Invoices are now split by tax rate. Can you give me a coupon's discount for each line?",
-        840,
-    ),
-    SampleMessage(
-        "shop-box",
-        "billing-box",
-        "Yes. It is in `cart.py` on my branch:\n\n```python\ndef discount_for(self, line: Line) -> int:\n"
-        "    return self.discount * line.cents // self.subtotal\n```",
-        660,
-    ),
-    SampleMessage("billing-box", "shop-box", "That loses a cent when 10.00 is spread over three lines.", 420),
-    SampleMessage(
-        "shop-box",
-        "billing-box",
-        "Fixed. The last line takes the rest:\n\n```python\nshares[-1] += self.discount - sum(shares)\n```",
-        240,
-    ),
-)
 READ_MESSAGES = (
-    SampleMessage("docs-box", USER_ADDRESS, "Which version do the reference pages describe, 2 or 3?", 86_000),
     SampleMessage("parser-box", USER_ADDRESS, "Tokens are read twice as fast now", 8_000),
-    SampleMessage("shop-box", "", "Going down for CI, back in ten minutes", 1_500, MessageKind.BROADCAST),
-    *EXCHANGE,
+    SampleMessage("billing-box", "", "Going down for CI, back in ten minutes", 1_500, MessageKind.BROADCAST),
 )
 UNREAD_MESSAGES = (SampleMessage("mobile-box", USER_ADDRESS, "Which branch shall I release, main or next?", 130),)
 
@@ -173,10 +187,10 @@ class SampleData:
         self.exit_stack = exit_stack
         """Undoes a picture's preparations once its dashboard has closed."""
         self.clock = JumpingClock(NOW)
-        self.scene = _build_scene(folder)
+        self._user_home = folder / "home"
         self.home = CommHome(f"{folder}/comm", MountedDisk(), self.clock, FixedMachineInfo())
         ensure_comm_home(self.home)
-        registry.update_registry(self.home, self._register_agents, registry.RegistryLockTimeout.RULED)
+        self.show_agents(AGENT_TURNS)
         for message in READ_MESSAGES:
             self.deliver_message(message)
         for address in {message.to or USER_ADDRESS for message in READ_MESSAGES}:
@@ -184,18 +198,19 @@ class SampleData:
         for message in UNREAD_MESSAGES:
             self.deliver_message(message)
 
-    def _register_agents(self, current: registry.Registry) -> bool:
-        now = self.clock.now()
-        for name, turn in TURNS_IN_TERMINALS.items():
-            entry: dict[str, object] = {"host": HOST, "workspace_id": name, "repo": name, "root": f"/src/{name}"}
-            entry |= {
-                "joined": format_timestamp(now - 90_000),
-                "last_seen": format_timestamp(now - 8),
-                "status_at": format_timestamp(now - 132),
-            }
-            facts = {"state": "done", "done": True} if turn.state == "+" else {"state": "idle"}
-            current.entries_by_handle[f"{name}-{HOST}"] = entry | facts
-        return True
+    def show_agents(self, turns: Mapping[str, SampleTurn]) -> None:
+        """Make these the only agents."""
+
+        def register(current: registry.Registry) -> bool:
+            for address in current.entries_by_handle.keys() - {USER_ADDRESS}:
+                del current.entries_by_handle[address]
+            for name, turn in turns.items():
+                if not turn.place:
+                    current.entries_by_handle[f"{name}-{HOST}"] = _build_registry_entry(name, turn)
+            return True
+
+        registry.update_registry(self.home, register, registry.RegistryLockTimeout.RULED)
+        self.scene = _build_scene(self._user_home, turns)
 
     def deliver_message(self, message: SampleMessage) -> None:
         repo = message.sender.rpartition("-")[0]

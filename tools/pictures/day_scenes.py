@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
-from textual.widgets import TextArea
+from textual import events
 
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.widgets.status_message import MESSAGE_SECS
-from tools.pictures.driver import DashboardDriver, open_dashboard
 
 if TYPE_CHECKING:
+    from tools.pictures.driver import DashboardDriver
     from tools.pictures.svg import Frame
 
-REPLY = "Please add a test for that cent."
 DRAFT = "Also say in the cart when a coupon has expired"
 
 
@@ -32,7 +31,7 @@ async def show_typing(driver: DashboardDriver) -> None:
 
 
 async def show_side_by_side(driver: DashboardDriver) -> None:
-    """Show the two agents that write to each other, and type to one of them."""
+    """Show two working agents, and type to one of them."""
     for name in ("billing", "shop"):
         await driver.select_agent(make_terminal_agent_id(name))
         await driver.pilot.press("plus")
@@ -47,17 +46,9 @@ async def show_side_by_side(driver: DashboardDriver) -> None:
 
 async def _type_draft(driver: DashboardDriver) -> None:
     await driver.wait_for_text("F12")
-    await driver.pilot.press(*DRAFT)
+    for key in DRAFT:  # the pilot would wait for the whole dashboard after each
+        driver.pilot.app.post_message(events.Key("space" if key == " " else key, key))
     await driver.wait_for_text(DRAFT)
-
-
-async def show_exchange(driver: DashboardDriver) -> None:
-    """Show what two agents have written to each other, below the user's unread conversation in the list."""
-    await driver.select_agent(make_terminal_agent_id("billing"))
-    await driver.pilot.press("m")
-    await driver.wait_until(lambda: driver.shows("main or next?") and driver.shows("threads"), "the mail")
-    await driver.pilot.press("j")
-    await driver.wait_until(lambda: driver.shows("sum(shares)") and driver.shows("from You to"), "the exchange")
 
 
 async def show_lock_recovery(driver: DashboardDriver) -> None:
@@ -69,37 +60,13 @@ async def show_lock_recovery(driver: DashboardDriver) -> None:
     await driver.wait_until(lambda: isinstance(driver.pilot.app.screen, LockRecoveryDialog), "the dialog")
 
 
-async def record_day() -> list[Frame]:
-    """Watch the list, clear a finished turn, type to agents, reply to a message and meet a dead lock."""
-    async with open_dashboard() as driver:
-        await show_agent_list(driver)
-        frames = [driver.capture("One list shows who needs you, beside the selected agent's live terminal.", 4)]
+async def record_list(driver: DashboardDriver) -> list[Frame]:
+    """Watch the list, and clear a finished turn."""
+    await show_agent_list(driver)
+    frames = [driver.capture("One list shows who needs you, beside the selected agent's live terminal.", 4)]
 
-        await driver.click_text("Broken links")
-        await driver.wait_for_text("as seen", "none broken")
-        await driver.wait_until(lambda: not driver.shows("1 finished"), "the new count")
-        await driver.wait_for_text("To you:")
-        frames.append(driver.capture("A click on a finished agent marks its turn as seen.", 3))
-
-    async with open_dashboard() as driver:
-        await show_typing(driver)
-        frames.append(driver.capture("Press Enter to type to an agent. You still see who needs you.", 4))
-
-    async with open_dashboard() as driver:
-        await show_side_by_side(driver)
-        frames.append(driver.capture("Press w to work side by side.", 3))
-
-    async with open_dashboard() as driver:
-        pilot = driver.pilot
-        await show_exchange(driver)
-        await pilot.press("r")
-        await driver.wait_until(lambda: isinstance(pilot.app.focused, TextArea), "the reply")
-        cast("TextArea", pilot.app.focused).cursor_blink = False
-        await pilot.press(*REPLY)
-        await driver.wait_for_text(REPLY, "  1 message")
-        frames.append(driver.capture("Agents write to each other and to you. Press m to read, and r to reply.", 4))
-
-    async with open_dashboard() as driver:
-        await show_lock_recovery(driver)
-        frames.append(driver.capture("If a process dies holding the registry lock, Ctrl+R offers to clear it.", 3))
+    await driver.click_text("Broken links")
+    await driver.wait_for_text("as seen", "none broken")
+    await driver.wait_until(lambda: not driver.shows("1 finished"), "the new count")
+    frames.append(driver.capture("A click on a finished agent marks its turn as seen.", 3))
     return frames

@@ -27,7 +27,7 @@ from tests.support.screens.night import Night
 from tests.support.screens.pilot import render_screen_lines
 from tools.pictures.day_data import HOST, USER_ADDRESS, SampleData
 from tools.pictures.svg import Frame
-from tools.pictures.terminals import SIMULATED_OUTPUT
+from tools.pictures.terminals import SimulatedTerminal
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -106,8 +106,9 @@ class DashboardDriver:
         await self.pilot.pause()
 
     def _do_terminals_fit(self) -> bool:
+        viewers = self.sample_data.scene.viewers
         for view in self.pilot.app.screen.query(TerminalView):
-            is_simulated = view.row is not None and view.row.id in SIMULATED_OUTPUT
+            is_simulated = view.row is not None and isinstance(viewers.get(view.row.id), SimulatedTerminal)
             if is_simulated and view.size and view.snapshot and view.snapshot.screen.columns != view.size.width:
                 return False
         return True

@@ -32,7 +32,7 @@ def prepare_evening(sample_data: SampleData) -> None:
     home = Path.home().resolve()
     project = home / "src" / PROJECT
     _create_project(project)
-    _install_agent(home)
+    _install_agents(home)
     _configure_agent(home, project)
     start_defaults.save_passed_trial(sample_data.home, os.environ, str(project), f"claude {USUAL}")
     sample_data.scene = Night(tasks=())
@@ -55,13 +55,17 @@ def _create_project(project: Path) -> None:
     approval.approve(git.find_common_git_folder(str(project)), CHECK)
 
 
-def _install_agent(home: Path) -> None:
-    """Put a `claude` that does nothing first on the PATH. A plan only looks for the program."""
-    program = home / "bin" / "claude"
-    program.parent.mkdir()
-    program.write_text("#!/bin/sh\n", encoding="utf-8")
-    program.chmod(0o755)
-    folders = (str(program.parent), os.path.dirname(sys.executable), os.environ.get("PATH", os.defpath))
+def _install_agents(home: Path) -> None:
+    """Put agents that do nothing first on the PATH. A plan only looks for the programs.
+
+    It offers more keys if there is a second one, so with only one the picture would depend on what the machine has.
+    """
+    bin_folder = home / "bin"
+    bin_folder.mkdir()
+    for name in ("claude", "codex"):
+        (bin_folder / name).write_text("#!/bin/sh\n", encoding="utf-8")
+        (bin_folder / name).chmod(0o755)
+    folders = (str(bin_folder), os.path.dirname(sys.executable), os.environ.get("PATH", os.defpath))
     os.environ["PATH"] = os.pathsep.join(folders)
     os.environ["SHELL"] = "/bin/sh"
 

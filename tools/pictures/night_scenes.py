@@ -20,11 +20,11 @@ from tests.support.screens.merge_scene import FAILING, PROMPT
 from tests.support.screens.night import TASKS, Night
 from tools.pictures.day_data import AGENT_TURNS, SampleData
 from tools.pictures.day_scenes import show_agent_list
-from tools.pictures.driver import DashboardDriver, open_dashboard
-from tools.pictures.evening_data import LIST_FILE, prepare_evening
+from tools.pictures.evening_data import LIST_FILE
 from tools.pictures.morning_data import DemoMorning, deliver_night_message
 
 if TYPE_CHECKING:
+    from tools.pictures.driver import DashboardDriver
     from tools.pictures.svg import Frame
 
 
@@ -98,31 +98,26 @@ async def show_round(driver: DashboardDriver) -> None:
     await driver.wait_for_text("VALID_DAYS = 30", "Please say so")
 
 
-async def record_night() -> list[Frame]:
-    """Plan a list, read its tasks in the morning, accept those that passed, and plan their landing."""
-    async with open_dashboard(prepare_evening) as driver:
-        await show_plan(driver)
-        frames = [driver.capture("In the evening, leave a list. The plan warns of what would stop it.", 5)]
+async def record_morning(driver: DashboardDriver) -> list[Frame]:
+    """Read a night's tasks, accept those that passed, and plan their landing."""
+    pilot = driver.pilot
+    await driver.wait_for_text("To review")
+    await _select_first_result(driver)
+    frames = [driver.capture("In the morning, you see what has passed its check and what needs you.", 4)]
 
-    async with open_dashboard(prepare_demo_morning) as driver:
-        pilot = driver.pilot
-        await driver.wait_for_text("To review")
-        await _select_first_result(driver)
-        frames.append(driver.capture("In the morning, you see what has passed its check and what needs you.", 4))
+    await show_round(driver)
+    frames.append(driver.capture("Press f to read each task on one page, and a to accept it.", 4))
 
-        await show_round(driver)
-        frames.append(driver.capture("Press f to read each task on one page, and a to accept it.", 4))
-
+    await pilot.press("a", "escape")
+    for name, changed_line in (("receipt", "BREAD10"), ("delivery", ">= 3000")):
+        await driver.wait_for_text("Accepted", "To review")
+        await driver.select_agent(make_terminal_agent_id(f"bakery-wt-{name}"))
+        await pilot.press("f")
+        await driver.wait_for_text(changed_line)
         await pilot.press("a", "escape")
-        for name, changed_line in (("receipt", "BREAD10"), ("delivery", ">= 3000")):
-            await driver.wait_for_text("Accepted", "To review")
-            await driver.select_agent(make_terminal_agent_id(f"bakery-wt-{name}"))
-            await pilot.press("f")
-            await driver.wait_for_text(changed_line)
-            await pilot.press("a", "escape")
-        await driver.wait_for_text("3 accepted")
-        await _select_first_result(driver)
-        await pilot.press("M")
-        await driver.wait_for_text("land together")
-        frames.append(driver.capture("Press M to land all that you accepted, after one more check.", 4))
+    await driver.wait_for_text("3 accepted")
+    await _select_first_result(driver)
+    await pilot.press("M")
+    await driver.wait_for_text("land together")
+    frames.append(driver.capture("Press M to land all that you accepted, after one more check.", 4))
     return frames

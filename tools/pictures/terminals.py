@@ -1,16 +1,22 @@
-"""Simulated terminals that look like Claude Code's. They redraw when they are resized, and echo what is typed."""
+"""Simulated terminals that look like Claude Code's and Codex's. They redraw when resized, and echo what is typed."""
 
 from __future__ import annotations
 
+import textwrap
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.sessions.session import Session
+from sot_tui.caller.server_notice import build_server_notice
+from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.screens.fake_viewer import FakeViewer
+from tools import demo_review
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from sot_tui.engine.client import KeyPress
 
+CODEX_NOTICE = build_server_notice(Session("codex", ""))
 _BOLD = "1"
 _GREY = "38;2;153;153;153"
 _GREEN = "38;2;78;186;101"
@@ -40,6 +46,10 @@ def _format_tool_call(tool: str, argument: str, result: str, diff: Sequence[tupl
     for number, text in diff:
         lines.append("  " + _paint(f"{number:3} {text}".ljust(_DIFF_CELLS - 2), _DIFF_STYLES[text[0]]))
     return [*lines, ""]
+
+
+def _format_codex_command(command: str, result: str) -> list[str]:
+    return [f"{_paint('•', _GREEN)} {_paint('Ran', _BOLD)} {command}", _paint(f"  └ {result}", _GREY), ""]
 
 
 def _format_spinner(word: str, progress: str) -> list[str]:
@@ -84,8 +94,8 @@ _SHOP_OUTPUT = (
 )
 _BILLING_OUTPUT = (
     *_format_prompt("Split each invoice by tax rate."),
-    *_format_tool_call("Bash", "sot-tui poll", "Fixed. The last line takes the rest: …"),
-    *_format_answer("The discounts now add up, so I can group the lines."),
+    *_format_tool_call("Read", "invoice.py", "Read 62 lines"),
+    *_format_answer("Each line knows its rate, so I can group by that."),
     *_format_tool_call(
         "Update",
         "invoice.py",
@@ -102,14 +112,51 @@ _BILLING_OUTPUT = (
     ),
     *_format_spinner("Editing", "4m 0s · ↓ 5.4k tokens"),
 )
+ASKING_OUTPUT = (
+    *_format_prompt(demo_review.PROMPT),
+    *_format_tool_call(
+        "Update",
+        demo_review.FILE,
+        "Added 1 line, removed 1 line",
+        (
+            (6, "- shares = [discount * p / total for p in prices]"),
+            (6, "+ shares = [discount * p // total for p in prices]"),
+        ),
+    ),
+    *_format_tool_call("Bash", f"sot-tui ask @shop-box '{demo_review.REQUEST[:26]}…'", "3fa9c210"),
+    *_format_answer(demo_review.WAITING),
+)
+REVIEWING_OUTPUT = (
+    *textwrap.wrap(f"› {CODEX_NOTICE}", 78, subsequent_indent="  "),
+    "",
+    *_format_codex_command("sot-tui poll", demo_review.REQUEST),
+    *_format_codex_command(demo_review.DIFF_COMMAND, "+    shares = [discount * p // total for p in prices]"),
+    *_format_codex_command(
+        f"sot-tui answer 3fa9c210 --text '{demo_review.FINDING[:38]}…'", "sent your words to @shop-wt-rounding-box"
+    ),
+    f"• {demo_review.REVIEWED}",
+)
+FINISHED_OUTPUT = (
+    *_format_prompt(WAKE_LINE),
+    *_format_tool_call("Bash", "sot-tui poll", demo_review.FINDING),
+    *_format_tool_call("Update", demo_review.FILE, "Added 1 line", ((7, "+ shares[-1] += discount - sum(shares)"),)),
+    *_format_tool_call("Bash", f"sot-tui ask @shop-box '{demo_review.SECOND_REQUEST[:36]}…'", "7b02e4d1"),
+    *_format_answer(demo_review.WAITING_AGAIN),
+    *_format_prompt(WAKE_LINE),
+    *_format_tool_call("Bash", "sot-tui poll", demo_review.APPROVAL),
+    *_format_answer(demo_review.RESULT),
+)
+"""The terminals of the review: Claude Code's after it has asked, Codex's, and Claude Code's at the end."""
 
 
 class SimulatedTerminal(FakeViewer):
     """Shows the end of an agent's output, with its input box at the bottom."""
 
     is_used_elsewhere = False
+    rule = "─"
+    mark = "❯"
 
-    def __init__(self, output: Sequence[str], *, is_working: bool) -> None:
+    def __init__(self, output: Sequence[str], *, is_working: bool = False) -> None:
         super().__init__(b"", _START_SIZE)
         self._output = output
         self._footer = "  esc to interrupt" if is_working else "  ? for shortcuts"
@@ -129,8 +176,8 @@ class SimulatedTerminal(FakeViewer):
 
     def _draw(self) -> None:
         columns, height = self.size
-        rule = _paint("─" * columns, _GREY)
-        prompt = f"❯ {self._draft}"
+        rule = _paint(self.rule * columns, _GREY)
+        prompt = f"{self.mark} {self._draft}"
         box = [rule, prompt, rule, _paint(self._footer, _GREY)]
         room = height - len(box)
         output = self._output[-room:]
@@ -139,6 +186,11 @@ class SimulatedTerminal(FakeViewer):
         move_cursor = f"\x1b[{room + 2};{len(prompt) + 1}H"
         self.terminal.feed(f"{_CLEAR_SCREEN}{screen}{move_cursor}".encode(), 0.0)
         self.change()
+
+
+class SimulatedCodexTerminal(SimulatedTerminal):
+    rule = " "
+    mark = "›"
 
 
 SIMULATED_OUTPUT = {"docs": _DOCS_OUTPUT, "shop": _SHOP_OUTPUT, "billing": _BILLING_OUTPUT}
