@@ -33,8 +33,7 @@ USER_ADDRESS = f"operator-{HOST}"
 TRIAL_COMMAND = "sh .sot-tui-trial/run"
 TICK_SECS = 0.5
 STEP_SECS = float(os.environ.get("DEMO_STEP_SECS", "1.5"))
-"""The time that the user gets to follow one step of the review. The tests need none."""
-TURN_SECS = 3.0
+"""The time that the user gets to follow one step of the review or of their own task. The tests need none."""
 SEND_TRIES = 100
 """How often a message is tried, since its recipient may still be starting."""
 _KEY = re.compile(r"\x1b[\[O][0-?]*[@-~]|.", re.DOTALL)
@@ -301,7 +300,7 @@ class SimulatedAgent(ABC, Generic[Writer]):
             return "The command has ended."
         if answer := self.play_night_turn(prompt):
             return answer
-        self.show_input_box(TURN_SECS)
+        self.show_input_box(TICK_SECS + 2 * STEP_SECS)
         return self.commit_task_note(prompt)
 
     def play_night_turn(self, prompt: str) -> str | None:  # noqa: ARG002

@@ -22,7 +22,6 @@ from demo_agent import (
     HOST,
     STEP_SECS,
     TICK_SECS,
-    TURN_SECS,
     USER_ADDRESS,
     Message,
     SimulatedAgent,
@@ -34,6 +33,7 @@ from demo_day import ROLES, Role
 from demo_records import TOOL_REJECTED_TEXT, SessionFileWriter, TranscriptWriter
 
 MAX_SHOWN_CHARS = 800
+TURN_SECS = 3.0
 ASK_AGAIN_SECS = 180.0
 REVIEWER = f"@{demo_review.PROJECT}-{HOST}"
 _ANSWERS = ("Yes", "Yes, and don't ask again in this folder", "No, and tell it what to do differently (esc)")
