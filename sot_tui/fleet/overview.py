@@ -443,7 +443,8 @@ def _name_occupation(entry: AgentListEntry) -> str:
     task = entry.task_status
     if task and task.phase is Phase.CHECKING:
         return "checking"
-    return "waiting" if task and task.is_waiting else "working"
+    is_waiting = task.is_waiting if task else entry.state is State.WAITING
+    return "waiting" if is_waiting else "working"
 
 
 def _is_busy(entry: AgentListEntry) -> bool:
