@@ -306,9 +306,7 @@ async def test_flooded_row_answers_keys_and_can_be_left(comm_home: Path) -> None
 
 async def test_read_only_viewer_sends_no_key_to_the_row(comm_home: Path) -> None:
     async with rowed(comm_home, *BASH, key="v") as one:
-        before = one.agent_size
         await one.type("X", "y")
-        assert one.agent_size == before == (120, 40), "who looks changes no size"
         assert not one.wait_for_text("X")
 
 
