@@ -20,8 +20,8 @@ from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.planning import plan_merge
 from tests.merges import queue_driver
 from tests.merges.project import land_in_process, plan_task
-from tests.merges.sweeps import sweep
 from tests.support.programs import skip_for_missing
+from tests.support.sweeps import sweep
 
 LOG = "# Changelog\n\n## Unreleased\n\n{}- Old\n\n## 1.0\n\n- First\n"
 METHODS = ["--merge", "--squash", "--rebase"]

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.merges.sweeps import sweep
 from tests.merges.test_merge_queue_dialog import mark_and_plan, sees
 from tests.support.screens.real_engine import joined_dashboard
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 

@@ -5,12 +5,12 @@ import pytest
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.work import changes
-from tests.merges.sweeps import over_socket_in_gate
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.merge_scene import MergeScene
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press
 from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 __all__ = ["either_transport"]
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")

@@ -15,8 +15,8 @@ from sot_tui.work.merges import fast_forward, records, uncommitted, undo
 from sot_tui.work.working_copy import setup_command
 from tests.merges.prepared import build_task, raising
 from tests.merges.project import LONG_AGO, land_in_process, plan_task
-from tests.merges.sweeps import sweep
 from tests.support.git_3 import needs_ref_files
+from tests.support.sweeps import sweep
 
 
 def run_undo(project, *words, code=0, **environ):

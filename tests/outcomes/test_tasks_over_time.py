@@ -15,10 +15,10 @@ from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.reviews.values import ReviewComment
 from sot_tui.work.working_copy import approval
 from tests.compat.packed_home import read_fleet_field
-from tests.merges.sweeps import sweep
 from tests.planned.night import GATE, git
 from tests.support.forking import preloaded
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.e2e
 

@@ -9,10 +9,10 @@ import pytest
 from sot_tui.pulls.values import CombinedTask
 from sot_tui.work.pulls.combined import links, text
 from tests.merges.queue_driver import read_merges, restart_after_kill, wait_for_batch
-from tests.merges.sweeps import sweep
 from tests.pulls.local_gitea import gitea
 from tests.pulls.local_github import git, let_a_minute_pass
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 __all__ = ["gitea"]
 

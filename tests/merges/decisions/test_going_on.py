@@ -12,9 +12,9 @@ from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
 from tests.merges.decisions.test_screens import open_on_idle_agents, press_on, see, wait_for_cause
 from tests.merges.project import LONG_AGO, files_in
-from tests.merges.sweeps import over_socket_in_gate, sweep
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate, sweep
 
 __all__ = ["either_transport"]
 METHODS = ["--merge", "--squash", "--rebase"]

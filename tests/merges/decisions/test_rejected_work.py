@@ -7,8 +7,8 @@ import pytest
 
 from tests.merges.decisions.people import list_files, read_phases, start_chain, start_task
 from tests.merges.project import land_in_process, plan_task
-from tests.merges.sweeps import sweep
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 CHANGELOG = "# Changelog\n\n## Unreleased\n\n- Old\n"
 

@@ -8,10 +8,10 @@ import pytest
 from sot_tui.fleet.lifecycle.phases import Cause
 from tests.merges.decisions.people import list_files, start_chain
 from tests.merges.project import LONG_AGO
-from tests.merges.sweeps import over_socket_in_gate
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 __all__ = ["either_transport"]
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
