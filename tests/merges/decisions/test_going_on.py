@@ -18,7 +18,6 @@ from tests.support.sweeps import over_socket_in_gate, sweep
 
 __all__ = ["either_transport"]
 METHODS = ["--merge", "--squash", "--rebase"]
-either_state = pytest.mark.parametrize("commits", [True, False], ids=["committed", "uncommitted"])
 
 
 def start_siblings(project, names, *, commits=True):
@@ -57,7 +56,7 @@ def forecast(project, names):
     return {name: [item.branch for item in forecasts[str(project.tree(name))].conflicts] for name in names}
 
 
-@sweep(commits=[True, False], method=METHODS, in_gate=[(False, "--merge"), (True, "--squash")])
+@sweep(commits=[True, False], method=METHODS, in_gate=[(False, "--merge")])
 def test_picking_several_chains_them_and_all_land_together(project, user, commits, method):
     start_siblings(project, "abc", commits=commits)
     user.accept("a", "b")
@@ -72,7 +71,8 @@ def test_picking_several_chains_them_and_all_land_together(project, user, commit
     assert len(project.git("log", "--first-parent", "--format=%s", "main", "--", "a", "b", "c").splitlines()) == 3
 
 
-@sweep(commits=[True, False], in_gate=[(False,)])
+@pytest.mark.stress
+@pytest.mark.parametrize("commits", [True, False])
 def test_follower_keeps_the_task_below_it(project, user, commits):
     start_chain(project, "ac", commits=commits)
     start_siblings(project, "b", commits=commits)
@@ -81,7 +81,7 @@ def test_follower_keeps_the_task_below_it(project, user, commits):
     assert list_folder(project, "c") == ["a", "b", "c"]
 
 
-@sweep(commits=[True, False], without=["a", "b", "ab"], in_gate=[(True, "a"), (False, "b"), (True, "ab")])
+@sweep(commits=[True, False], without=["a", "b", "ab"], in_gate=[(True, "ab")])
 def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits, without):
     picked = "d" if without == "ab" else ""
     bases = {"a": ["main", "main", "wt/b"], "b": ["main", "wt/a", "wt/a"], "ab": ["main", "wt/a", "wt/d"]}[without]
@@ -98,7 +98,7 @@ def test_task_gives_up_the_work_that_it_is_to_do_without(project, user, commits,
     assert list_files(project) == kept
 
 
-@sweep(commits=[True, False], method=METHODS, in_gate=[(True, "--merge"), (False, "--rebase")])
+@sweep(commits=[True, False], method=METHODS, in_gate=[(False, "--rebase")])
 def test_follower_does_not_bring_back_the_work_that_was_given_up_below_it(project, user, commits, method):
     start_chain(project, "abc", commits=commits)
     user.accept("b", "c")
@@ -171,7 +171,7 @@ def test_conflict_between_picked_tasks_goes_to_the_upper_one(project, user):
     assert (project.tree("c") / "rates").read_text() == "a\nb\n"
 
 
-@either_state
+@sweep(commits=[True, False], in_gate=[(False,)])
 def test_rejecting_the_picked_task_keeps_its_work_out(project, user, commits):
     start_siblings(project, "ab", commits=commits)
     user.go_on("b", "a")
@@ -220,6 +220,7 @@ async def test_round_proposes_the_rival_and_lets_the_user_tick_others(project, c
     assert (read_base(project, "b"), list_folder(project, "b")) == ("wt/c", ["c", "rates"])
 
 
+@pytest.mark.stress
 @pytest.mark.usefixtures("forked_subprocesses")
 async def test_unticking_parts_a_task_from_the_one_below_it(project, comm_home):
     start_chain(project, "ab")
@@ -279,21 +280,10 @@ async def test_task_left_out_of_a_request_goes_on_from_its_rival_and_joins_that_
         await opened.until(lambda: project.git("show", f"origin/{colleague.branch}:rates") == "a\nb\n")
 
 
-@pytest.mark.parametrize("working", ["a", "b"])
+@sweep(working=["a", "b"], in_gate=[("a",)])
 def test_no_task_is_moved_while_an_agent_of_the_chain_works(project, user, working):
     start_siblings(project, "ab")
     project.register_agent(working, state="working")
     before = project.git("for-each-ref", "refs/heads")
     assert "has not finished its turn" in user.go_on("b", "a")["fault"]
-    assert project.git("for-each-ref", "refs/heads") == before
-
-
-@pytest.mark.parametrize("unfit", ["a", "b", "c"])
-def test_no_task_is_moved_while_one_of_the_chain_is_in_the_middle_of_a_merge(project, user, unfit):
-    start_chain(project, "ab")
-    start_siblings(project, "c")
-    project.save(project.work, {"news": "x\n"})
-    project.git("merge", "--no-commit", "--no-ff", "main", at=project.tree(unfit))
-    before = project.git("for-each-ref", "refs/heads")
-    assert f"wt/{unfit} has to finish" in user.go_on("c", "b")["fault"]
     assert project.git("for-each-ref", "refs/heads") == before

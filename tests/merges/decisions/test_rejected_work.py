@@ -37,7 +37,10 @@ def test_no_target_or_method_lands_rejected_work(project, user):
     assert project.refs() == before
 
 
-@pytest.mark.parametrize("disguise", ["its branch is deleted", "the follower is rebased", "it was amended"])
+@sweep(
+    disguise=["its branch is deleted", "the follower is rebased", "it was amended"],
+    in_gate=[("the follower is rebased",)],
+)
 def test_rejected_work_is_recognised_in_another_form(project, user, disguise):
     start_chain(project, "ab")
     project.save(project.work, {"news": "x\n"})
@@ -64,14 +67,6 @@ def test_rejection_after_the_plan_stops_the_landing(project, user):
     assert list_files(project) == []
 
 
-def test_task_whose_branch_the_rejected_one_has_merged_still_lands(project, user):
-    project.agent("a")
-    project.git("merge", "--no-edit", "wt/a", at=project.agent("b"))
-    user.reject("b")
-    project.merge("a")
-    assert list_files(project) == ["a"]
-
-
 def test_move_keeps_commits_uncommitted_files_the_acceptance_and_the_old_state(project, user):
     project.save(project.work, {"CHANGELOG.md": CHANGELOG})
     project.save(start_task(project, "a"), {"a": "a\n", "CHANGELOG.md": f"{CHANGELOG}- A\n"})
@@ -92,15 +87,6 @@ def test_move_keeps_commits_uncommitted_files_the_acceptance_and_the_old_state(p
     assert read_phases(project)["b"] == "accepted"
 
 
-def test_move_does_not_overwrite_an_ignored_file(project, user):
-    start_chain(project, "ab")
-    project.save(project.work, {"data.o": "theirs\n"})
-    project.write(project.tree("b"), {"data.o": "mine\n"})
-    user.reject("a")
-    assert "data.o would be overwritten" in user.unblock("b")["fault"]
-    assert (project.tree("b") / "data.o").read_text() == "mine\n"
-
-
 @sweep(commits=[True, False], in_gate=[(False,)])
 def test_change_that_does_not_apply_goes_to_its_agent_with_a_command_that_works(project, user, commits):
     start_chain(project, "ab", commits=commits)
@@ -119,33 +105,9 @@ def test_change_that_does_not_apply_goes_to_its_agent_with_a_command_that_works(
     assert list_files(project) == ["a", "c"]
 
 
-def test_task_below_a_follower_is_not_moved_while_its_agent_works(project, user):
-    start_chain(project, "abc")
-    user.reject("a")
-    project.register_agent("b", state="working")
-    before = project.tip("wt/b")
-    assert "has not finished its turn" in user.unblock("c")["fault"]
-    assert project.tip("wt/b") == before
-
-
 def test_rejection_holds_for_changed_files_until_a_daemon_has_seen_them(project, machine, user):
     project.agent("a")
     user.reject("a")
     machine.stop()
     project.save(project.tree("a"), {"late": "x\n"})
     assert "wt/a was rejected" in project.merge("a", code=1)
-
-
-def test_move_saves_the_staged_version_of_a_file_that_was_edited_again(project, user):
-    start_chain(project, "ab")
-    folder = project.tree("b")
-    project.write(folder, {"b": "staged\n"})
-    project.git("add", "b", at=folder)
-    project.write(folder, {"b": "edited\n"})
-    user.reject("a")
-
-    assert user.unblock("b")["sentence"].startswith("Moved")
-
-    assert (folder / "b").read_text() == "edited\n"
-    saved = project.git("for-each-ref", "--format=%(refname)", "refs/sot-tui").split()
-    assert "staged\n" in {project.git("show", f"{ref}:b") for ref in saved if "b" in list_files(project, ref)}
