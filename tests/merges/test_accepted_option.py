@@ -7,6 +7,7 @@ from tests.merges.decisions.people import User, list_files, read_phases, start_c
 from tests.planned.night import Night
 from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.e2e
 
@@ -21,7 +22,7 @@ def merge_accepted(project, *args, code=0):
     return " ".join("".join(project.run("merge", "--accepted", *args, code=code)).split())
 
 
-@pytest.mark.parametrize("has_daemon", [True, False])
+@sweep(has_daemon=[True, False], in_gate=[(False,)])
 def test_only_accepted_tasks_land_with_their_uncommitted_files(project, machine, user, has_daemon):
     for name in ("a", "b", "undecided", "rejected"):
         project.agent(name)

@@ -48,7 +48,7 @@ def count_moves(project):
     return len(project.git("reflog", "main").splitlines())
 
 
-@pytest.mark.parametrize("method", METHODS)
+@sweep(method=METHODS, in_gate=[("--squash",)])
 def test_tasks_that_all_add_to_the_changelog_land_with_one_check_one_move_and_one_undo(project, runs, method):
     project.save(project.work, {"CHANGELOG.md": LOG.format("")})
     trees = [project.agent(name, {name: "x", "CHANGELOG.md": LOG.format(f"- Add {name}\n")}) for name in "abc"]
@@ -68,6 +68,7 @@ def test_tasks_that_all_add_to_the_changelog_land_with_one_check_one_move_and_on
     assert (project.tip("main"), [(tree / tree.name[-1]).exists() for tree in trees]) == (before, [True] * 3)
 
 
+@pytest.mark.stress
 def test_undo_brings_back_both_tasks_that_made_the_same_change(project):
     trees = [project.agent(name, {"same": "x\n"}) for name in "ab"]
     assert "main already has the changes of wt/b" in land(project, "ab")
@@ -92,20 +93,24 @@ def test_other_tasks_land_as_checked_when_one_fails_and_its_follower_is_held(pro
     assert ((project.work / "same").read_text(), project.tip("wt/b")) == ("c\n", tip)
 
 
-@pytest.mark.parametrize("flaky_runs", ["1", "1|2"])
-def test_no_task_is_blamed_for_a_failure_that_does_not_repeat(project, tmp_path, flaky_runs):
-    count = f"echo >>{tmp_path}/runs; wc -l <{tmp_path}/runs"
-    project.git("config", "sot-tui.check", f"! ({count}) | grep -qwE '{flaky_runs}' || {{ echo FAILED race; exit 1; }}")
+def set_flaky_check(project, log, failing_runs):
+    count = f"echo >>{log}; wc -l <{log}"
+    check = f"! ({count}) | grep -qwE '{failing_runs}' || {{ echo FAILED race; exit 1; }}"
+    project.git("config", "sot-tui.check", check)
+
+
+def test_no_task_is_blamed_for_a_failure_that_does_not_repeat(project, tmp_path):
+    set_flaky_check(project, tmp_path / "runs", "1|2")
     trees = [project.agent(name) for name in "ab"]
     assert "second run. First: FAILED race" in land(project, "ab")
     assert not any(tree.exists() for tree in trees)
 
 
 def test_one_chance_failure_costs_one_more_run(project, tmp_path):
-    project.git("config", "sot-tui.check", f"echo >>{tmp_path}/runs; test $(wc -l <{tmp_path}/runs) != 1")
-    for name in "abcd":
-        project.agent(name)
-    land(project, "abcd")
+    set_flaky_check(project, tmp_path / "runs", "1")
+    trees = [project.agent(name) for name in "abcd"]
+    assert "second run. First: FAILED race" in land(project, "abcd")
+    assert not any(tree.exists() for tree in trees)
     assert (tmp_path / "runs").read_text() == "\n\n"
 
 
@@ -127,6 +132,7 @@ def test_no_task_is_blamed_when_main_has_broken_since_the_first_task_passed(proj
     assert land(project, "ab", code=1).count("also fails on main alone") == 2
 
 
+@pytest.mark.stress
 def test_no_agent_is_blamed_if_the_base_fails_too(project, runs):
     for name in "abc":
         project.agent(name)
@@ -193,7 +199,7 @@ def test_landing_leaves_the_files_and_folder_of_an_agent_that_began_a_turn_since
     assert (land_in_process(task, occupants=[working]), tree.exists()) == ([None], True)
 
 
-@pytest.mark.parametrize("method", METHODS)
+@sweep(method=METHODS, in_gate=[("--squash",)])
 def test_changelog_entry_stays_unreleased_if_main_was_released_meanwhile(project, method):
     project.save(project.work, {"CHANGELOG.md": LOG.format("- Older\n")})
     project.agent("a", {"CHANGELOG.md": LOG.format("- Older\n").replace("- Old\n", "- Old\n- New\n")})
@@ -211,6 +217,7 @@ def test_git_merges_the_changelog_if_gitattributes_names_a_driver(project, attri
     assert (project.work / "CHANGELOG.md").read_text() == LOG.format("- a\n" if code else "- a\n- b\n")
 
 
+@pytest.mark.stress
 @pytest.mark.needs("npm")
 def test_npm_regenerates_a_lone_conflicting_lock_file_once_there_is_a_setup(project):
     def add_package(folder, name):
@@ -287,7 +294,7 @@ def test_hooks_from_gits_config_refuse_before_a_landing_and_announce_only_after_
     assert runs()
 
 
-@pytest.mark.parametrize("method", METHODS)
+@sweep(method=METHODS, in_gate=[("--rebase",)])
 def test_refused_undo_prints_a_command_that_reverts_the_whole_landing(project, method):
     for name in "ab":
         project.commit(f"{name}-second", project.agent(name))
@@ -360,7 +367,7 @@ def test_check_in_a_sparse_clone_has_the_folders_of_both_the_user_and_the_agent(
     assert (runs(), (project.work / "lib").exists()) == ([["a", "app", "lib", "one"]], False)
 
 
-@pytest.mark.parametrize("method", METHODS)
+@sweep(method=METHODS, in_gate=[("--squash",)])
 def test_finished_work_of_every_task_of_a_landing_counts_as_merged_until_it_is_undone(project, method):
     trees = {name: project.agent(name, {name: "x"}) for name in "ab"}
 

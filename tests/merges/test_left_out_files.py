@@ -42,7 +42,7 @@ async def test_dialog_says_how_to_include_a_file_that_the_failed_check_lacked(pr
     assert project.git("show", "main:pay.txt") == "fixed\n"
 
 
-@pytest.mark.parametrize("was_committed_by_merge", [False, True])
+@sweep(was_committed_by_merge=[False, True], in_gate=[(True,)])
 async def test_dialog_preselects_commit_first_if_files_changed_after_a_failed_check(
     project, worktree, comm_home, was_committed_by_merge
 ):
@@ -65,6 +65,7 @@ async def test_dialog_preselects_commit_first_if_files_changed_after_a_failed_ch
         await sees(opened, "● leave out", "2 commits")
 
 
+@pytest.mark.stress
 async def test_dialog_points_to_the_output_if_the_agent_commits_during_a_failing_check(project, worktree, comm_home):
     project.git(
         "config",
@@ -83,6 +84,7 @@ async def test_dialog_points_to_the_output_if_the_agent_commits_during_a_failing
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
+@pytest.mark.stress
 async def test_queue_says_how_to_include_a_file_that_the_failed_check_lacked(project, worktree, comm_home):
     project.write(worktree, {"pay.txt": "fixed\n"})
     project.agent("b")

@@ -18,6 +18,7 @@ from sot_tui.work.merges.planning import plan_merge
 from tests.merges.prepared import MARKERS, build_task, catch_stop
 from tests.merges.project import land_in_process
 from tests.support.screens.real_engine import joined_dashboard, put_entries
+from tests.support.sweeps import sweep
 
 USERS_OWN = ["MM one", "?? notes"]
 
@@ -146,6 +147,7 @@ async def test_left_out_file_stays_out_after_quitting_and_for_the_next_commit(sh
     assert shop.git("show", "--format=%s", "--name-only").split() == ["Kept", "old"]
 
 
+@pytest.mark.stress
 @pytest.mark.usefixtures("forked_subprocesses")
 @pytest.mark.e2e
 async def test_refusing_hook_shows_its_last_words_and_nothing_speaks_of_a_merge(shop, comm_home):
@@ -204,7 +206,7 @@ async def test_feature_branch_is_committed_to_and_then_merged_although_files_are
 
 @pytest.mark.usefixtures("forked_subprocesses")
 @pytest.mark.e2e
-@pytest.mark.parametrize("keys", [["M"], ["B", *"main", "enter"]])
+@sweep(keys=[["M"], ["B", *"main", "enter"]], in_gate=[(["B", *"main", "enter"],)])
 async def test_commit_dialog_of_a_feature_branch_leads_to_its_merge(shop, comm_home, keys):
     shop.git("switch", "-qc", "feat")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
@@ -213,6 +215,7 @@ async def test_commit_dialog_of_a_feature_branch_leads_to_its_merge(shop, comm_h
         await opened.until(lambda: "feat into main" in opened.screen_text())
 
 
+@pytest.mark.stress
 @pytest.mark.usefixtures("forked_subprocesses")
 @pytest.mark.e2e
 async def test_right_dialog_opens_although_the_list_has_an_old_git_status(shop, comm_home, monkeypatch):

@@ -14,6 +14,7 @@ from tests.support.screens.real_engine import joined_dashboard, put_entries
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
 
+@pytest.mark.stress
 async def test_last_output_line_stays_in_view_if_the_check_fails_some_time_after_it(project, comm_home):
     release = project.work.parent / "release"
     project.git("config", "sot-tui.check", f"seq 100; until test -e {release}; do sleep 0.1; done; test ! -e a")

@@ -34,6 +34,7 @@ def states(opened):
     return [merge.state for merge in opened.fleet.merges.values()]
 
 
+@pytest.mark.stress
 @over_socket_in_gate
 async def test_seven_of_ten_branches_land_if_two_conflict_and_one_fails_in_combination(project, comm_home):
     project.save(project.work, {"api": "total\n", "left": "0\n", "right": "0\n"})
@@ -100,6 +101,7 @@ async def test_running_check_shows_its_output_leaves_the_list_usable_and_can_be_
     assert project.tip("main") == before
 
 
+@pytest.mark.stress
 async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_home):
     project.agent("a")
     project.agent("b")
@@ -119,6 +121,7 @@ async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_hom
         await sees(opened, "Merge wt/b into main", "Queued Already in the merge queue: a")
 
 
+@pytest.mark.stress
 @over_socket_in_gate
 async def test_undo_takes_back_leftovers_that_were_committed_and_rebased_onto_another_target(project, comm_home):
     project.write(project.agent("a"), {"forgotten": "x\n"})
@@ -174,6 +177,7 @@ async def test_plan_reports_conflicting_uncommitted_work_and_undo_withdraws_the_
         await opened.until(lambda: opened.app.screen is opened.nav and "conflicts with main" not in opened.line_of("b"))
 
 
+@pytest.mark.stress
 async def test_conflicts_are_unknown_if_uncommitted_work_is_too_large_to_try(project, comm_home):
     with (project.agent("a") / "large").open("wb") as file:
         file.truncate(changes.MAX_FILE_BYTES + 1)

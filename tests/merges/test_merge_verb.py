@@ -36,14 +36,17 @@ def test_merge_conflict_changes_nothing_and_is_sent_to_the_agent_as_a_task(proje
     assert (project.tip("main^2"), project.git("status", "-s")) == (project.tip("wt/a"), "")
 
 
-def test_only_the_kept_commits_count_as_saved_when_work_continues_after_a_squash(project):
+def test_work_after_a_squash_is_the_only_change_and_does_not_count_as_saved(project):
     tree = project.agent("a")
     first = project.tip("wt/a")
     project.merge("a", "--squash", "--keep")
     assert "would remove" in project.run("worktree-clean", "--dry-run")[0]
-    project.save(tree, {"a": "again\n"})
+    project.save(tree, {"later": "x\n"})
+    changes = json.loads(project.run("changes", "@a", "--json")[0])
+    assert (changes["ahead"], [file["path"] for file in changes["files"]]) == (1, ["later"])
     amended = project.tip("wt/a")
-    project.git("commit", "--amend", "-qm", "Second round", at=tree)
+    project.write(tree, {"a": "again\n"})
+    project.git("commit", "--amend", "-qam", "Second round", at=tree)
     second = project.tip("wt/a")
     assert "1 commit is not in main" in project.run("worktree-clean")[0]
     assert "Removed its worktree and branch" in project.merge("a", "--squash")
@@ -62,6 +65,7 @@ def test_squash_does_not_overwrite_an_existing_ref_and_keeps_the_branch(project)
     assert (project.tip(ref), tree.exists()) == (other, True)
 
 
+@pytest.mark.stress
 def test_refusal_for_a_busy_target_says_who_holds_it_and_what_to_do_next(project):
     def refused(words):
         before = project.snapshot()
@@ -190,20 +194,13 @@ def test_new_or_changed_set_up_command_is_confirmed_once_in_a_terminal(project):
     assert new("c", b"\n") == (True, False)
 
 
-def test_only_work_after_a_squash_counts_as_changes(project):
-    tree = project.agent("a")
-    project.merge("a", "--squash", "--keep")
-    project.save(tree, {"later": "x\n"})
-    said = json.loads(project.run("changes", "@a", "--json")[0])
-    assert (said["ahead"], [one["path"] for one in said["files"]]) == (1, ["later"])
-
-
 def test_next_step_is_named_if_nobody_can_send_the_task(project):
     project.agent("a", {"same": "theirs"})
     project.save(project.work, {"same": "ours"})
     assert "Open the dashboard, or run sot-tui join here" in project.merge("a", "--ask-agent", code=1)
 
 
+@pytest.mark.stress
 def test_plan_and_dry_run_name_the_tasks_that_their_uncommitted_files_will_stop(project):
     project.agent("a")
     project.write(project.agent("b"), {"vectors": "1\n"})

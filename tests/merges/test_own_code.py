@@ -12,6 +12,7 @@ import pytest
 from sot_tui.work.project_environment import strip_other_project_variables
 from sot_tui.work.working_copy.isolation import predict_refusal
 from tests.support.machine import AgentInRow
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.e2e
 TEST = "import shop.cart, sys; sys.exit(shop.cart.total - 2)\n"
@@ -62,18 +63,19 @@ def assert_only_good_work_lands(project, check, **environ):
     assert "Merged wt/good into main. Removed" in said
 
 
-@pytest.mark.parametrize("kind", ["pth", "finder", "link", "copy"])
+@sweep(kind=["pth", "finder", "link", "copy"], in_gate=[("finder",)])
 def test_check_imports_the_merged_code_if_a_makefile_names_the_users_venv(shop, kind):
     install(shop, shop.work / ".venv", kind)
     shop.save(shop.work, {"Makefile": f"test:\n\t{shop.work}/.venv/bin/runner\n"})
     assert_only_good_work_lands(shop, "make test")
 
 
-@pytest.mark.parametrize("check", ["runner", "PYTHONPATH=. python test_a.py"])
+@sweep(check=["runner", "PYTHONPATH=. python test_a.py"], in_gate=[("runner",)])
 def test_check_imports_the_merged_code_if_an_outside_venv_is_active(shop, tmp_path, check):
     assert_only_good_work_lands(shop, check, **install(shop, tmp_path / "envs/shop"))
 
 
+@pytest.mark.stress
 def test_check_imports_the_merged_code_if_the_venv_is_copied(shop):
     install(shop, shop.work / ".venv")
     shop.git("config", "sot-tui.copy", ".venv")
@@ -90,10 +92,14 @@ def test_check_does_not_use_the_main_checkouts_package_if_the_branch_deletes_it(
 @pytest.mark.parametrize(
     ("setup", "check", "cause"),
     [
-        ("", "{main}/.venv/bin/python -I test_a.py", "could import another checkout"),
-        ("", "node --test {main}/src", "not the result"),
+        pytest.param(
+            "", "{main}/.venv/bin/python -I test_a.py", "could import another checkout", marks=pytest.mark.stress
+        ),
+        pytest.param("", "node --test {main}/src", "not the result", marks=pytest.mark.stress),
         ("", "cd {main} && .venv/bin/runner", "not the result"),
-        ("ln -s {main}/node_modules .", "true", "node_modules/@acme/shop is a link to"),
+        pytest.param(
+            "ln -s {main}/node_modules .", "true", "node_modules/@acme/shop is a link to", marks=pytest.mark.stress
+        ),
         ("ln -s {main}/node_modules . && npm install", "true", "into your own node_modules"),
         (". {main}/.venv/bin/activate && uv pip install -e .", "true", "would install into your"),
     ],

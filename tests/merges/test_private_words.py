@@ -8,6 +8,7 @@ from tests.merges.queue_driver import wait_for_batch
 from tests.planned.night import Night, git
 from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 pytestmark = [pytest.mark.e2e, NO_PLUGIN]
 
@@ -35,7 +36,7 @@ def read_messages(folder):
     return git(folder, "-c", "safe.bareRepository=all", "log", "--all", "--format=%B")
 
 
-@pytest.mark.parametrize("method", ["--merge", "--squash", "--rebase"])
+@sweep(method=["--merge", "--squash", "--rebase"], in_gate=[("--merge",)])
 def test_command_commits_no_word_of_the_first_prompt(night, machine, method):
     start_private_conversation(night)
     machine.run("merge", "@shop/tax", "--commit", "--yes", method)
@@ -86,7 +87,7 @@ def finish_with_answer(night, answer, *names):
     night.wait_for(**dict.fromkeys(names, "passed"))
 
 
-@pytest.mark.parametrize("names", [["tax"], ["tax", "vat"]])
+@sweep(names=[["tax"], ["tax", "vat"]], in_gate=[(["tax", "vat"],)])
 def test_command_commits_the_report_after_showing_it_and_asking(night, machine, names):
     finish_with_answer(night, REPORT, *names)
     output = Person(machine.commands, night.project).run("sot-tui merge --passed")

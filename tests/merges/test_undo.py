@@ -113,7 +113,7 @@ def test_undo_description_gives_the_local_time_and_how_to_resume_the_agent(proje
     assert "are back. An ended agent can be resumed from the history" in run_undo(project)
 
 
-@sweep(method=["--merge", "--squash"], first=["a", "ab"], in_gate=[("--merge", "a"), ("--squash", "ab")])
+@sweep(method=["--merge", "--squash"], first=["a", "ab"], in_gate=[("--squash", "ab")])
 @pytest.mark.e2e
 def test_undo_restacks_a_task_and_its_follower_so_that_they_land_as_one(project, method, first):
     def land(names):

@@ -7,6 +7,7 @@ import pytest
 from sot_tui.work.outcomes import recording
 from tests.merges.project import files_in
 from tests.outcomes.history import end_turn, finish_task, list_turn_refs, plan_task, read_plan, read_week
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -35,7 +36,10 @@ def test_each_turn_gets_a_ref_without_touching_the_branch_the_index_or_ignored_f
     assert "secret.o" not in project.git("ls-tree", second)
 
 
-@pytest.mark.parametrize("tidying", [(), ("worktree prune",), ("worktree prune", "branch -D wt/a")])
+@sweep(
+    tidying=[(), ("worktree prune",), ("worktree prune", "branch -D wt/a")],
+    in_gate=[(("worktree prune", "branch -D wt/a"),)],
+)
 def test_deleted_folder_comes_back_with_its_commits_and_uncommitted_files(project, tidying):
     folder = finish_task(project, "a", commits=True)
     project.write(folder, {"draft/new": "new\n"})

@@ -33,6 +33,7 @@ from tests.outcomes.history import (
     read_records,
     read_week,
 )
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -54,8 +55,11 @@ def test_landed_line_stays_landed_without_git_after_every_other_trace_is_gone(pr
     assert (read_plan(project, "a"), read_week()) == ("merged", [("A", "landed")])
 
 
-@pytest.mark.parametrize("how", ["merge", "squash", "with more"])
-@pytest.mark.parametrize("removes", [True, False])
+@sweep(
+    how=["merge", "squash", "with more"],
+    removes=[True, False],
+    in_gate=[("merge", False), ("squash", True), ("with more", True)],
+)
 def test_task_that_the_user_merged_with_git_has_landed(project, how, removes):
     folder = finish_task(project, "a")
     if how == "with more":
@@ -127,7 +131,7 @@ def test_later_work_in_the_same_folder_is_another_task(project):
     assert (read_plan(project, "a"), read_week()) == ("merged", [("A", "landed"), ("A", "removed")])
 
 
-@pytest.mark.parametrize("options", [(), ("--keep",)])
+@sweep(options=[(), ("--keep",)], in_gate=[((),)])
 def test_undo_opens_the_task_again_also_after_its_target_was_renamed(project, options):
     finish_task(project, "a")
     project.merge("a", "--commit", *options)

@@ -81,6 +81,7 @@ def test_task_whose_folder_is_deleted_says_so_and_one_key_brings_it_back(night, 
     assert (night.project / "a").read_text() == "work\n"
 
 
+@pytest.mark.stress
 def test_task_without_a_folder_is_discarded_from_the_list(night, open_dashboard):
     night.plan("a", "echo work > a")
     night.wait_for(a="passed")
@@ -112,6 +113,7 @@ def test_task_that_was_merged_and_removed_with_git_has_landed_and_its_follower_s
     assert read_lines(night)["a"]["handle"] not in str(night.machine.list_json()["needs_you"])
 
 
+@pytest.mark.stress
 def test_rejection_outlasts_a_question_and_ends_with_a_change(night):
     night.plan("a", "echo work > a")
     night.wait_for(a="passed")
@@ -193,7 +195,7 @@ def test_copy_beside_its_original_gets_neither_agents_nor_approvals(night):
     assert read_doctors_steps(night) == []
 
 
-@pytest.mark.parametrize("cause", ["other host", "damaged file"])
+@sweep(cause=["other host", "damaged file"], in_gate=[("damaged file",)])
 def test_terminal_that_cannot_be_seen_keeps_its_task_check_and_prompts(night, monkeypatch, cause):
     task_id = night.plan("a", "echo work > a")
     night.wait_for(a="passed")

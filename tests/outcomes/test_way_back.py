@@ -12,6 +12,7 @@ from tests.merges.queue_driver import wait_until_listed
 from tests.outcomes.history import finish_task, read_records
 from tests.support.polling import until
 from tests.support.screens.real_engine import put_entries
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 
@@ -31,7 +32,7 @@ def read_output(project, *args):
 
 
 @pytest.mark.as_user
-@pruned_or_not
+@sweep(prunes=[False, True], in_gate=[(True,)])
 def test_every_command_tells_the_way_back_without_a_record(project, prunes):
     folder = project.agent("a")
     delete_folder(project, folder, prunes=prunes)
@@ -107,8 +108,7 @@ def test_worktree_that_git_made_comes_back_with_git(project):
     assert (folder / "new").exists()
 
 
-@pruned_or_not
-@pytest.mark.parametrize("is_recorded", [False, True])
+@sweep(prunes=[False, True], is_recorded=[False, True], in_gate=[(False, False), (True, True)])
 def test_work_that_was_merged_by_hand_gets_no_advice(project, is_recorded, prunes):
     folder = finish_task(project, "a", commits=True) if is_recorded else project.agent("a")
     project.git("merge", "-q", "wt/a")
@@ -146,7 +146,7 @@ def test_discarding_without_a_record_saves_the_commits(project, prunes):
 
 
 @pytest.mark.e2e
-@pruned_or_not
+@sweep(prunes=[False, True], in_gate=[(False,)])
 def test_engine_lists_a_worktree_that_it_never_saw_and_one_key_brings_it_back(project, request, prunes):
     folder = project.agent("a")
     delete_folder(project, folder, prunes=prunes)

@@ -184,7 +184,7 @@ def list_request_branches(forge):
     return git(forge, "for-each-ref", "--format=%(refname:short)", "refs/remotes/origin/tasks").split()
 
 
-@pytest.mark.parametrize("how", ["merge", "squash", "rebase"])
+@sweep(how=["merge", "squash", "rebase"], in_gate=[("squash",)])
 def test_git_alone_tells_that_a_request_has_landed_and_newer_work_stays(project, forge, how):
     add_tasks(project, ["a", "b"])
     project.merge("a", "@b", "--together")

@@ -78,6 +78,7 @@ async def test_marked_tasks_go_out_as_one_request_that_is_corrected_and_withdraw
     assert (two_tasks.tip("main"), github.pulls) == (main, [pull])
 
 
+@pytest.mark.stress
 @pytest.mark.usefixtures("two_tasks")
 async def test_one_request_for_each_task_is_a_choice_that_warns_of_conflicts(github, comm_home):
     async with joined_dashboard(comm_home, (120, 40), reads_git=True) as opened:

@@ -13,7 +13,8 @@ from sot_tui.work.reviews.comments import move_comment
 from sot_tui.work.reviews.values import ReviewComment
 from tests.reviews.repos import CODE, commit, open_review, wait_for_texts, worktree
 from tests.support.screens.real_engine import joined_dashboard, put_entries
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 __all__ = ["either_transport"]
 
@@ -35,7 +36,7 @@ def list_accepted(opened):
 
 
 @pytest.mark.slow
-@over_both_transports
+@over_socket_in_gate
 async def test_acceptance_of_tasks_survives_a_restart_and_lapses_with_a_change(comm_home, repo):
     folders = {name: worktree(repo, name) for name in "abc"}
     for name, folder in folders.items():
@@ -77,7 +78,7 @@ async def test_acceptance_of_tasks_survives_a_restart_and_lapses_with_a_change(c
 
 
 @pytest.mark.slow
-@over_both_transports
+@over_socket_in_gate
 async def test_comment_is_sent_with_its_new_line_number_after_lines_are_added_above_it(comm_home, repo):
     changed = CODE.replace("= 20\n", "= twenty()\n")
     commit(repo, cart=changed)

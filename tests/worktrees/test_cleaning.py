@@ -9,6 +9,7 @@ import pytest
 from tests.merges.conftest import box, project
 from tests.support.machine import AgentInRow, machine
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 __all__ = ["box", "machine", "project"]
 pytestmark = pytest.mark.e2e
@@ -38,8 +39,11 @@ def built(project):
     return project
 
 
-@pytest.mark.parametrize("undo", ["reset --hard HEAD~", "revert --no-edit HEAD"])
-@pytest.mark.parametrize("method", ["--squash", "--merge"])
+@sweep(
+    undo=["reset --hard HEAD~", "revert --no-edit HEAD"],
+    method=["--squash", "--merge"],
+    in_gate=[("reset --hard HEAD~", "--squash"), ("revert --no-edit HEAD", "--merge")],
+)
 def test_clean_keeps_a_worktree_whose_merge_was_undone(project, method, undo):
     tree = project.agent("a")
     project.merge("a", method, "--keep", "--yes")
@@ -80,7 +84,7 @@ def test_clean_removes_a_worktree_squashed_elsewhere_and_renamed_but_saves_its_c
     assert "branch." not in project.git("config", "--list", "--local")
 
 
-@pytest.mark.parametrize("method", ["--squash", "--merge", "--rebase"])
+@sweep(method=["--squash", "--merge", "--rebase"], in_gate=[("--squash",)])
 def test_landed_parent_is_removed_and_its_child_lands_on_main_alone(project, method):
     project.agent("a")
     project.run("worktree-new", "b", "--base", "wt/a", "--no-row")
@@ -94,7 +98,7 @@ def test_landed_parent_is_removed_and_its_child_lands_on_main_alone(project, met
     assert (project.work / "a").read_text() == "changed by b"
 
 
-@pytest.mark.parametrize("damage", [":", "rm one .gitignore"])
+@sweep(damage=[":", "rm one .gitignore"], in_gate=[("rm one .gitignore",)])
 def test_merging_again_finishes_a_killed_removal(built, damage):
     kill_removal(built, damage)
     merged = built.tip("main")
@@ -103,7 +107,10 @@ def test_merging_again_finishes_a_killed_removal(built, damage):
     assert (is_gone(built), built.tip("main")) == (True, merged)
 
 
-@pytest.mark.parametrize("damage", ["rm one", "rm one .git", "rm -r $PWD", "rm -r $PWD $(cut -c9- .git)"])
+@sweep(
+    damage=["rm one", "rm one .git", "rm -r $PWD", "rm -r $PWD $(cut -c9- .git)"],
+    in_gate=[("rm one .git",), ("rm -r $PWD $(cut -c9- .git)",)],
+)
 def test_clean_finishes_a_killed_removal(built, damage):
     kill_removal(built, damage)
     assert "removal not finished" in built.box.run("changes", "@a", "--json")[1].decode()
@@ -112,7 +119,7 @@ def test_clean_finishes_a_killed_removal(built, damage):
     assert is_gone(built)
 
 
-@pytest.mark.parametrize("name", ["a", "notes", "secret.o"])
+@sweep(name=["a", "notes", "secret.o"], in_gate=[("secret.o",)])
 def test_file_written_after_a_killed_removal_stays(built, name):
     kill_removal(built, "rm one .git")
     built.write(built.tree("a"), {name: "mine"})

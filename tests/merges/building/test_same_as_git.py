@@ -7,7 +7,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, assume, event, example, given, settings, strategies as st
+from hypothesis import HealthCheck, Phase, assume, event, example, given, settings, strategies as st
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work.merges import plan as plans, planning
@@ -162,15 +162,22 @@ def compare_with_git(key, drawn):
 SHARED = {"suppress_health_check": list(HealthCheck), "database": None}
 
 
+@settings(phases=[Phase.explicit], **SHARED)
+@given(CASES)
+@example(case("merge", 4, 5, 11, signed=True, hooks=["change id"]))
+@example(case("squash", 0, 5, hooks=["formatter", "change id"]))
+@example(case("rebase", 5, hooks=["source"]))
+def test_each_method_equals_plain_git_with_hooks_and_settings(key, drawn):
+    compare_with_git(key, drawn)
+
+
+@pytest.mark.stress
 @settings(max_examples=2, derandomize=True, **SHARED)
 @given(CASES)
 @example(case("merge", 4) | {"ours": []})
-@example(case("merge", 4, 5, 11, signed=True, hooks=["change id"]))
 @example(case("merge", 6, ours="top", theirs="top", hooks=["source"]))
 @example(case("merge", 12, ours="top", theirs="top"))
 @example(case("squash", 9, theirs="secret", hooks=["no secrets"]))
-@example(case("squash", 0, 5, hooks=["formatter", "change id"]))
-@example(case("rebase", 5, hooks=["source"]))
 def test_merge_equals_plain_git_for_varied_histories_hooks_and_settings(key, drawn):
     compare_with_git(key, drawn)
 

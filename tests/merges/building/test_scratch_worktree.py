@@ -20,6 +20,7 @@ from sot_tui.work.working_copy import disposable
 from tests.merges.prepared import MARKERS, with_commits
 from tests.merges.project import LONG_AGO, merge_one
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 
 def write_hook(project, name, script, folder=".git/hooks"):
@@ -34,6 +35,7 @@ def execute(project, name, *, method="merge", merge_id="", **callbacks):
     return merge_one(context, plan, plans.MergeOptions(method, clean=False, merge_id=merge_id))
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_branches_that_pass_only_alone_or_with_an_uncommitted_file_are_skipped(project):
     project.agent("a", {"old.sh": "true"})
@@ -54,6 +56,7 @@ def test_branches_that_pass_only_alone_or_with_an_uncommitted_file_are_skipped(p
     assert "git merge main" in execute(project, "b").fix_prompt
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_reused_scratch_worktree_keeps_only_generated_folders_and_stays_isolated(project, tmp_path):
     project.save(project.work, {".worktreeinclude": "env.o"})
@@ -81,6 +84,7 @@ def test_reused_scratch_worktree_keeps_only_generated_folders_and_stays_isolated
         assert "Merged" in project.merge(name)
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_hooks_that_need_the_set_up_or_announce_a_commit_each_run_at_the_right_time(project, tmp_path):
     project.git("config", "core.hooksPath", "hooks.o")
@@ -119,6 +123,7 @@ def test_checkout_specific_settings_and_tracked_hooks_apply_to_the_merge(project
     assert project.git("log", "-1", "--merges", "--format=%s") == "by the merged hook\n"
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_target_that_moves_during_the_check_is_left_where_it_is(project):
     project.agent("a")
@@ -127,7 +132,7 @@ def test_target_that_moves_during_the_check_is_left_where_it_is(project):
     assert project.git("log", "--format=%s").split() == ["meanwhile", "one"]
 
 
-@pytest.mark.parametrize("builds", [2, 3])
+@sweep(builds=[2, 3], in_gate=[(3,)])
 @pytest.mark.e2e
 def test_third_build_lands_after_the_target_moves_twice_and_files_are_committed_once(project, builds):
     project.agent("a")
@@ -204,6 +209,7 @@ def test_suggested_commit_message_says_whether_files_are_added_or_removed(projec
     assert suggestion() == "Remove old"
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_submodule_commit_that_is_only_in_the_worktree_stops_the_merge_until_pushed(project, tmp_path):
     project.git("config", "--global", "protocol.file.allow", "always")
@@ -264,6 +270,7 @@ def test_squash_after_a_reverted_merge_never_lands_half_of_the_work(project):
         assert {name, f"{name}-fix"} <= set(project.git("ls-files").split())
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_squash_of_a_branch_that_starts_at_the_remote_keeps_the_commits_of_colleagues(project, tmp_path):
     project.git("clone", "-q", ".", str(tmp_path))
@@ -278,6 +285,7 @@ def test_squash_of_a_branch_that_starts_at_the_remote_keeps_the_commits_of_colle
     assert project.git("log", "--format=%s").splitlines() == ["Write a", "theirs", "one"]
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_child_follows_its_parent_to_main_when_a_stack_is_merged_in_one_call(project):
     project.agent("a")

@@ -13,6 +13,7 @@ from sot_tui.work.decisions import guard
 from tests.merges.decisions.people import list_files, read_phases, start_chain
 from tests.merges.queue_driver import enqueue, states, wait_for_batch
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 
 def get_decision_file():
@@ -26,7 +27,7 @@ def test_accepted_files_land_although_they_are_not_committed(project, user):
     assert project.git("show", "main:a") == "corrected\n"
 
 
-@pytest.mark.parametrize("has_daemon", [True, False])
+@sweep(has_daemon=[True, False], in_gate=[(True,)])
 def test_late_file_is_named_and_refused_each_time_while_the_others_land(project, machine, user, has_daemon):
     for name in "ab":
         project.agent(name)
@@ -117,7 +118,7 @@ def test_plan_names_commits_on_another_branch_and_edits_in_a_submodule(project, 
     assert "Left out 1 commit on try-redis; edits in the submodule my library" in project.merge("a", "--dry-run")
 
 
-@pytest.mark.parametrize("order", ["docs repair bad", "bad docs repair"])
+@sweep(order=["docs repair bad", "bad docs repair"], in_gate=[("bad docs repair",)])
 def test_task_that_repairs_a_failing_main_lands_with_the_harmless_ones(project, order):
     project.save(project.work, {"state": "broken\n"})
     project.git("config", "sot-tui.check", "grep -q sound state && test ! -e bad")

@@ -42,6 +42,7 @@ async def press_on(opened, name, key):
     await opened.pilot.press(key)
 
 
+@pytest.mark.stress
 @over_socket_in_gate
 async def test_middle_of_a_chain_is_rejected_and_the_others_land_in_seven_keys(project, comm_home):
     project.git("config", "sot-tui.check", "true")
@@ -64,6 +65,7 @@ async def test_middle_of_a_chain_is_rejected_and_the_others_land_in_seven_keys(p
     assert list_files(project) == ["a", "c"]
 
 
+@pytest.mark.stress
 async def test_dialog_names_a_late_file_and_opens_the_review(project, comm_home):
     project.git("config", "sot-tui.check", "true")
     folder = project.agent("a")

@@ -5,6 +5,7 @@ import pytest
 from sot_tui.work.pulls.combined.links import add_target
 from tests.merges.decisions.people import User, list_files, read_phases
 from tests.pulls.local_github import git, github
+from tests.support.sweeps import sweep
 
 __all__ = ["github"]
 
@@ -20,7 +21,7 @@ def sent(project, colleague):
     return colleague.branch
 
 
-@pytest.mark.parametrize("how", ["merge", "rebase"])
+@sweep(how=["merge", "rebase"], in_gate=[("rebase",)])
 def test_update_is_refused_for_a_resolution_by_hand_but_not_for_the_forges_update(project, colleague, sent, how):
     colleague.commit("main", {"news": "x\n"})
     colleague.update_branch(how)
@@ -35,7 +36,7 @@ def test_update_is_refused_for_a_resolution_by_hand_but_not_for_the_forges_updat
     assert git(colleague.remote, "show", f"{sent}:b") == "joined by hand"
 
 
-@pytest.mark.parametrize("how", ["merge", "squash", "rebase"])
+@sweep(how=["merge", "squash", "rebase"], in_gate=[("squash",)])
 def test_task_that_was_taken_out_returns_and_can_be_sent_again(project, colleague, how):
     project.save(project.work, {"CHANGELOG.md": CHANGELOG})
     project.git("push", "-q", "origin", "main")
@@ -53,6 +54,7 @@ def test_task_that_was_taken_out_returns_and_can_be_sent_again(project, colleagu
     assert read_phases(project)["b"] == "landing"
 
 
+@pytest.mark.stress
 @pytest.mark.usefixtures("sent")
 def test_tasks_have_landed_although_a_reviewer_added_a_line_and_main_changed_another_since(project, colleague):
     colleague.commit(colleague.branch, {"b": "b\n# a suggestion\n"})
@@ -120,7 +122,7 @@ def clone(github, project, tmp_path):
     return tmp_path / "clone"
 
 
-@pytest.mark.parametrize("how", ["merge", "rebase"])
+@sweep(how=["merge", "rebase"], in_gate=[("rebase",)])
 def test_update_branch_on_github_blocks_no_push_to_a_tasks_own_request(github, project, clone, how):
     folder = project.agent("a")
     project.merge("a", "--pr")

@@ -49,6 +49,7 @@ def test_problem_in_the_plan_is_named_as_a_blocker(plan):
         (with_commits(conflicting._replace(config=rerere), has_borrowed=True), MERGE, "conflicts"),
         (plan._replace(config=rerere, result=CONFLICTING._replace(differs_from_git=True)), MERGE, "conflicts"),
         (plan._replace(defects=MergeResultDefects(("one",))), MERGE, "conflict markers"),
+        (plan._replace(defects=MergeResultDefects((), ("lib",))), MERGE, "submodule lib at a commit that is neither"),
         (with_commits(plan, needs_pull=True), SQUASH, "Pull main first"),
         (with_commits(plan._replace(config={"merge.ff": "only"}), behind=1), MERGE, "allows no merge commit"),
         (with_commits(plan._replace(config={"branch.main.mergeoptions": "--ff-only"}), behind=1), MERGE, "allows no"),

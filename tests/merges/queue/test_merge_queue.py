@@ -137,7 +137,14 @@ def queue_with_leftovers(project, machine, name, method):
     return build_requests(machine, name, method=method, commit_message="Add the rest"), project.tip("main")
 
 
-@pytest.mark.parametrize(("step", "worker"), [("commit", True), ("land", False), ("remove", True)])
+@pytest.mark.parametrize(
+    ("step", "worker"),
+    [
+        pytest.param("commit", True, marks=pytest.mark.stress),
+        ("land", False),
+        pytest.param("remove", True, marks=pytest.mark.stress),
+    ],
+)
 def test_branch_lands_once_if_the_queue_is_killed_after_a_step(project, machine, monkeypatch, step, worker):
     switch = KillSwitch(project, machine, monkeypatch)
     requests, before = queue_with_leftovers(project, machine, "a", "squash")
@@ -181,6 +188,7 @@ def test_merge_that_was_reset_while_the_daemon_was_down_is_not_merged_again(proj
     assert (project.tip("main"), project.tree("a").exists()) == (before, True)
 
 
+@pytest.mark.stress
 def test_stacked_branch_lands_after_its_parent_even_if_it_is_marked_first(project, machine):
     project.agent("parent")
     project.run("worktree-new", "child", "--base", "wt/parent", "--no-row")
