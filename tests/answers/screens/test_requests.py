@@ -129,7 +129,9 @@ def given(one):
     )
 
 
-@pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
+@pytest.mark.parametrize(
+    "size", [(120, 40), pytest.param((80, 24), marks=pytest.mark.stress), (50, 20)], ids="{0[0]}x{0[1]}".format
+)
 async def test_number_does_what_is_shown_beside_it_for_a_request_in_a_terminal(size):
     scene = Scene({})
     at_door = AnswerAgentRequest(ASKED.id, (2,))

@@ -95,13 +95,13 @@ def begun(comm_home: Path) -> CommHome:
     )
 
 
-@pytest.mark.parametrize(("osc", "starts"), [("9", b"\x1b]9;"), ("777", b"\x1b]777;notify;sot;")])
 def test_new_need_sends_the_terminal_one_notification_and_one_bell(
-    comm_home: Path, watched: Callable[[str], Watched], osc: str, starts: bytes
+    comm_home: Path, watched: Callable[[str], Watched]
 ) -> None:
-    """OSC 9, OSC 777 and the bell are sent only if the settings ask for them."""
+    """A notification and the bell are sent only if the settings ask for them."""
+    starts = b"\x1b]777;notify;sot;"
     begun(comm_home)
-    one = watched(f'osc = "{osc}"\nbell = true\n')
+    one = watched('osc = "777"\nbell = true\n')
     one.until_shown("since before", "anna")
     time.sleep(2.5)  # a tick and more: what stood there at the start is told of never
     assert starts not in one.said

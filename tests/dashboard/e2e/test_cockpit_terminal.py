@@ -49,10 +49,15 @@ def started(machine, *command):
 
 
 def walks():
-    """Return each size by keys and by mouse. `make test` takes each size once, and the two ways by turns."""
+    """Return each size by keys and by mouse. The hunt takes each size once, by turns, and the gate one walk."""
     for at, size in enumerate(PANES):
         for mouse in (False, True):
-            marks = () if mouse == bool(at % 2) else TORTURE_MARKS
+            if (size, mouse) == ((120, 40), False):
+                marks = ()
+            elif mouse == bool(at % 2):
+                marks = pytest.mark.stress
+            else:
+                marks = TORTURE_MARKS
             yield pytest.param(size, mouse, marks=marks, id=f"{size[0]}x{size[1]}-{'mouse' if mouse else 'keys'}")
 
 

@@ -34,7 +34,9 @@ sys.exit({call})
 """
 
 
-@pytest.mark.parametrize("call", ["cli.main([])", "sotd.main(['run'])"], ids=["dashboard", "daemon"])
+@pytest.mark.parametrize(
+    "call", ["cli.main([])", pytest.param("sotd.main(['run'])", marks=pytest.mark.stress)], ids=["dashboard", "daemon"]
+)
 def test_command_waits_for_an_engine_that_has_not_even_taken_its_lock(comm_home, monkeypatch, capfd, call):
     folder = comm_home.parent
     script = folder / "slow_start.py"

@@ -177,22 +177,12 @@ def test_dashboard_ends_if_the_terminal_is_lost_while_the_editor_is_open(
     assert json.loads(draft.read_text())["text"] == "text"
 
 
-@pytest.mark.parametrize(
-    ("command", "said"),
-    [
-        ("/nowhere/to/be/found", "/nowhere/to/be/found could not be started: No such file or directory"),
-        ("false", "false ended with 1"),
-        ("'open", "the editor's command cannot be split into words"),
-    ],
-)
 def test_failing_editor_is_reported_and_the_draft_is_unchanged(
     comm_home: Path,
     monkeypatch: pytest.MonkeyPatch,
     open_dashboard: Callable[[], Terminal],
-    command: str,
-    said: str,
 ) -> None:
-    monkeypatch.setenv("VISUAL", command)
+    monkeypatch.setenv("VISUAL", "false")
     put_entries(comm_home, anna=IDLE)
     terminal = open_dashboard()
     terminal.press("c")
@@ -200,7 +190,7 @@ def test_failing_editor_is_reported_and_the_draft_is_unchanged(
     terminal.press("a", "n", "Tab", "Tab", "b", "e", "g", "u", "n")
     terminal.until(lambda: terminal.has_text("begun"), "the text")
     terminal.press("C-o")
-    terminal.until(lambda: terminal.has_text(said), "what went wrong")
+    terminal.until(lambda: terminal.has_text("false ended with 1"), "what went wrong")
     terminal.wait_for_text("begun")
     terminal.until(lambda: not sheets(comm_home), "the file is gone")
 

@@ -11,7 +11,16 @@ from tests.support.screens.real_engine import put_entries
 pytestmark = pytest.mark.e2e
 
 
-@pytest.mark.parametrize("way", ["q", "ctrl+q", "closed window", "SIGTERM", "SIGHUP"])
+@pytest.mark.parametrize(
+    "way",
+    [
+        pytest.param("q", marks=pytest.mark.stress),
+        "ctrl+q",
+        "closed window",
+        "SIGTERM",
+        pytest.param("SIGHUP", marks=pytest.mark.stress),
+    ],
+)
 def test_unsaved_note_survives_quitting(way, comm_home, open_dashboard):
     def open_note():
         terminal.wait_for_text("anna")

@@ -80,6 +80,7 @@ def test_terminal_with_sixteen_colours_is_sent_only_those(terminal_with: Callabl
     assert re.search(r"(?:^|;)3[1-6](?:;|$)", parameters)
 
 
+@pytest.mark.stress
 def test_colour_choice_of_the_user_is_respected(terminal_with: Callable[..., Terminal]) -> None:
     terminal = terminal_with("-u COLORTERM TERM=xterm-16color", 'theme = "sot-mono"\n')
     assert [parameter for parameter in terminal.sgr_parameters() if _COLOUR.search(parameter)] == []
@@ -151,7 +152,7 @@ def test_title_follows_the_counts_and_is_restored_at_exit(
     assert terminal.tmux_variable("pane_title")
 
 
-@pytest.mark.parametrize("option", ["on", "external", "off"])
+@pytest.mark.parametrize("option", ["on", pytest.param("external", marks=pytest.mark.stress), "off"])
 def test_copy_arrives_in_one_tmux_buffer(terminal_with: Callable[..., Terminal], option: str) -> None:
     """With the mouse switched off, which then stays the terminal's: the keys do everything."""
     terminal = terminal_with(settings="mouse = false\n")

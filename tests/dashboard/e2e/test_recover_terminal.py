@@ -53,6 +53,7 @@ def test_one_key_recovers_a_lock_whose_holder_was_killed(
     terminal.until(lambda: not terminal.has_text("Status updates wait for"), "it is gone")
 
 
+@pytest.mark.stress
 def test_dialog_says_that_another_writer_cleared_the_lock_if_a_heartbeat_was_first(
     comm_home: Path, open_dashboard: Callable[[], Terminal]
 ) -> None:

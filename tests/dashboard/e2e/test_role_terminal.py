@@ -104,16 +104,20 @@ def test_dashboard_started_below_an_agent_is_read_only_and_says_so(
 # -- how it ends ------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    ("number", "keys"),
-    [
-        pytest.param(
-            number, keys, id=f"{number.name}-{keys[0]}", marks=[pytest.mark.torture] if (at + turn) % 2 else []
-        )
-        for turn, number in enumerate((signal.SIGTERM, signal.SIGHUP))
-        for at, keys in enumerate((["?"], ["c"], ["C-p"], ["/", "a"]))
-    ],
-)
+def endings():
+    """Return each signal with each open screen. The hunt takes each screen once, and the gate each signal."""
+    for turn, number in enumerate((signal.SIGTERM, signal.SIGHUP)):
+        for at, keys in enumerate((["?"], ["c"], ["C-p"], ["/", "a"])):
+            if at == turn:
+                marks = ()
+            elif (at + turn) % 2:
+                marks = pytest.mark.torture
+            else:
+                marks = pytest.mark.stress
+            yield pytest.param(number, keys, id=f"{number.name}-{keys[0]}", marks=marks)
+
+
+@pytest.mark.parametrize(("number", "keys"), endings())
 def test_dashboard_restores_the_terminal_if_told_to_end_while_something_is_open(
     comm_home: Path, open_dashboard: Callable[[], Terminal], number: signal.Signals, keys: list[str]
 ) -> None:
@@ -139,7 +143,9 @@ def test_dashboard_restores_the_terminal_if_told_to_end_while_something_is_open(
 
 
 @pytest.mark.parametrize(
-    "keys", [[], pytest.param(["?"], marks=pytest.mark.torture), ["j", "j", "k", "l"]], ids=["still", "help", "busy"]
+    "keys",
+    [pytest.param([], marks=pytest.mark.stress), pytest.param(["?"], marks=pytest.mark.torture), ["j", "j", "k", "l"]],
+    ids=["still", "help", "busy"],
 )
 def test_dashboard_ends_and_leaves_no_lock_when_its_window_is_closed(
     comm_home: Path, open_dashboard: Callable[[], Terminal], keys: list[str]

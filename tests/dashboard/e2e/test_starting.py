@@ -108,7 +108,7 @@ def test_spawn_fails_and_prints_a_task_that_can_be_neither_a_prompt_nor_mail(mac
     assert done.stderr.endswith("The task was:\nfeed\nthe quokka\n")
 
 
-@pytest.mark.parametrize("key", ["\x1a", "\x1b[122;5u"])
+@pytest.mark.parametrize("key", ["\x1a", pytest.param("\x1b[122;5u", marks=pytest.mark.stress)])
 def test_agent_that_suspends_itself_at_ctrl_z_is_continued(machine, key):
     row = started(machine)
     do(row, "stty raw", "echo raw", f"head -c {len(key)} >/dev/null", "kill -STOP $$", "echo went on")

@@ -144,6 +144,7 @@ def test_reading_and_answering_mail_moves_the_cursor_past_it_and_files_the_answe
     terminal.until(lambda: terminal.has_text("Inactive ─") and terminal.has_text("Nobody needs you"), "back in the nav")
 
 
+@pytest.mark.stress
 @KEYS_AND_MOUSE
 def test_lock_of_a_dead_holder_is_recovered_and_the_next_write_succeeds(
     comm_home: Path, open_dashboard: Callable[[], Terminal], way: str

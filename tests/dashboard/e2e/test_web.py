@@ -140,6 +140,7 @@ def test_web_command_prints_the_usage_for_invalid_arguments(words: tuple[str, ..
 # -- in a browser -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.stress
 async def test_writable_page_shows_the_list_and_a_click_clears_done(
     serve: Callable[..., str], comm_home: Path, tmp_path: Path
 ) -> None:

@@ -40,6 +40,7 @@ from tests.dashboard.properties import nav_model as model
 from tests.dashboard.properties.nav_model import Lock, World, stamp
 from tests.support.screens.pilot import patient_pilot, render_screen_lines  # noqa: F401  (a fixture)
 from tests.support.screens.real_engine import DEADLINE_SECS
+from tests.support.sweeps import sweep
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -794,7 +795,7 @@ def _nobody_stays_on_a_message(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(AgentSelection, "_list_entries", lambda self: self._machine_state.dashboard.all_agents.entries)
 
 
-@pytest.mark.parametrize("seed", RICH_SEEDS)
+@sweep(seed=RICH_SEEDS, in_gate=[RICH_SEEDS[:1]])
 async def test_list_matches_the_model_after_any_events(comm_home: Path, seed: int) -> None:
     async with played(comm_home, seed) as play:
         for _ in range(EVENTS):

@@ -5,9 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-import pytest
-
 from tests.support.screens.real_engine import DEADLINE_SECS, joined_dashboard, put_entries
+from tests.support.sweeps import sweep
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -15,8 +14,18 @@ if TYPE_CHECKING:
 WORKING = {"state": "working", "floor": "user", "note": "n", "summary": "n"}
 
 
-@pytest.mark.parametrize("steps", [0, 2, 6])
-@pytest.mark.parametrize("action", ["compose", "new_agent", "messages", "wall", "app.help", "app.command_palette"])
+@sweep(
+    action=["compose", "new_agent", "messages", "wall", "app.help", "app.command_palette"],
+    steps=[0, 2, 6],
+    in_gate=[
+        ("compose", 0),
+        ("new_agent", 2),
+        ("messages", 6),
+        ("wall", 0),
+        ("app.help", 2),
+        ("app.command_palette", 6),
+    ],
+)
 async def test_dashboard_exits_cleanly_while_a_screen_is_opening(comm_home: Path, action: str, steps: int) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home) as opened:

@@ -51,18 +51,28 @@ from tests.support.screens.fleets import NOW, FakeClient, agents, entry, fleet, 
 from tests.support.screens.pilot import render_screen_lines
 from tests.support.screens.real_engine import OpenDashboard
 from tests.support.screens.scenes import Scene, open_scene, press, terminal
+from tests.support.sweeps import sweep
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
 
     from sot_tui.fleet.values.fleet import Fleet
 
-WIDTHS = (200, 80, 50)
+SIZE = (80, 24)
 _KINDS = {"markup": HOSTILE[:3], "controls": HOSTILE[3:6] + HOSTILE[11:13], "widths": HOSTILE[6:11] + HOSTILE[13:14]}
 _KINDS |= {"long": HOSTILE[15:13:-1], "empty": ()}
-TEXTS = pytest.mark.parametrize("text", ["".join(texts) for texts in _KINDS.values()], ids=_KINDS)
-"""Those of a kind in one line: a place cleans its text or does not, and `test_show.py` tries each by itself."""
-SIZE = (80, 24)
+
+
+def with_hostile_text(*kinds_in_gate: str) -> pytest.MarkDecorator:
+    """Give a test the texts of each kind in one line. The gate runs the named kinds, and the hunt runs them all.
+
+    A place cleans its text or does not, and `test_show.py` tries each text by itself.
+    """
+    cases = [
+        pytest.param("".join(texts), id=kind, marks=() if kind in kinds_in_gate else pytest.mark.stress)
+        for kind, texts in _KINDS.items()
+    ]
+    return pytest.mark.parametrize("text", cases)
 
 
 def hostile_fleet() -> Fleet:
@@ -94,7 +104,7 @@ def painted(pilot: Pilot[None]) -> list[str]:
     return lines
 
 
-@pytest.mark.parametrize("width", WIDTHS)
+@sweep(width=[200, 80, 50], in_gate=[(80,)])
 async def test_list_columns_stay_aligned_with_hostile_text_everywhere(width: int) -> None:
     client = FakeClient(hostile_fleet())
     app = SotApp(client)
@@ -120,7 +130,7 @@ async def wait_for_page(pilot: Pilot[None]) -> None:
     await opened.until(lambda: app.screen is not app.nav and app._keys.is_empty and app.screen.pane.view.page.messages)
 
 
-@TEXTS
+@with_hostile_text(*_KINDS)
 async def test_hostile_text_in_mail_has_no_effect(text: str) -> None:
     letters = (
         InboxMessage(1, MessageKind.DIRECTED, text, text, text, text, text, read=False),
@@ -141,7 +151,7 @@ async def test_hostile_text_in_mail_has_no_effect(text: str) -> None:
         assert app.is_running
 
 
-@TEXTS
+@with_hostile_text("markup", "controls")
 async def test_hostile_text_in_search_sent_mail_and_threads_has_no_effect(text: str) -> None:
     letters = (
         InboxMessage(
@@ -172,7 +182,7 @@ async def test_hostile_text_in_search_sent_mail_and_threads_has_no_effect(text: 
         assert app.screen.query_one("#threads", LineList).line_keys
 
 
-@TEXTS
+@with_hostile_text("markup", "controls")
 async def test_hostile_text_in_drafts_has_no_effect(text: str) -> None:
     client = FakeClient(fleet())
     kept = (
@@ -199,7 +209,7 @@ async def test_hostile_text_in_drafts_has_no_effect(text: str) -> None:
         assert app.is_running
 
 
-@TEXTS
+@with_hostile_text("markup", "controls")
 async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
     """Banners, dialog and message line quote records, paths and faults."""
     lock = RegistryLockState(
@@ -245,7 +255,7 @@ async def test_hostile_text_in_status_messages_has_no_effect(text: str) -> None:
         assert app.is_running
 
 
-@TEXTS
+@with_hostile_text("markup", "controls")
 async def test_hostile_names_notes_and_wall_titles_have_no_effect(text):
     said = text[:500].encode(errors="replace").decode()
     scene = Scene({"anna": f"* {said}", f"b{said}": "o"})

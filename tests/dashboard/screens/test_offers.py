@@ -12,6 +12,7 @@ from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.input_ways import by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
 
 if TYPE_CHECKING:
@@ -96,7 +97,7 @@ async def test_resend_is_not_offered_for_a_message_that_was_never_tried(refused:
         assert " open" in offered(pilot)
 
 
-@pytest.mark.parametrize("way", ["keys", "mouse"])
+@by_mouse_in_gate
 async def test_only_keys_that_work_there_are_shown_while_a_filter_is_typed(way: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
@@ -121,7 +122,7 @@ async def test_only_keys_that_work_there_are_shown_while_a_filter_is_typed(way: 
         assert not app.screen.query_one("#filter").display
 
 
-@pytest.mark.parametrize("way", ["keys", "mouse"])
+@by_keys_in_gate
 async def test_only_keys_that_work_there_are_shown_while_a_search_is_typed(way: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=SIZE) as pilot:
@@ -137,7 +138,7 @@ async def test_only_keys_that_work_there_are_shown_while_a_search_is_typed(way: 
         assert "? help" in offered(pilot)
 
 
-@pytest.mark.parametrize("where", ["nav", "events"])
+@pytest.mark.parametrize("where", ["nav", pytest.param("events", marks=pytest.mark.stress)])
 async def test_filter_with_an_unknown_field_says_so_and_lists_the_fields(where: str) -> None:
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(100, 30)) as pilot:

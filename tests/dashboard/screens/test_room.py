@@ -27,9 +27,19 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, OTHER_MACHINE_LOCK, FakeClient, fleet, fleet_with_rows
 from tests.support.screens.pictures import open_fleet
 from tests.support.screens.real_engine import OpenDashboard
+from tests.support.sweeps import sweep
 
 
-@pytest.mark.parametrize("size", [(45, 16), (60, 16), (80, 16), (99, 20), (140, 16)])
+@pytest.mark.parametrize(
+    "size",
+    [
+        (45, 16),
+        pytest.param((60, 16), marks=pytest.mark.stress),
+        pytest.param((80, 16), marks=pytest.mark.stress),
+        pytest.param((99, 20), marks=pytest.mark.stress),
+        (140, 16),
+    ],
+)
 async def test_list_and_keys_stay_visible_in_a_short_window(size: tuple[int, int]) -> None:
     """A handle at least, and no scrollbar that takes from the columns, whatever banners there are."""
     unread = RegistryReadResult(
@@ -86,6 +96,8 @@ def painted() -> int:
 @pytest.mark.shorten(mail_screen, _KEYS_WAIT_SECS=0.1)
 async def test_closed_screen_releases_what_was_rendered_for_it() -> None:
     """Textual keeps each widget's cache of painted lines in a memo of its own, long after the widget has gone."""
+    gc.collect()
+    gc.freeze()  # or each of the collections below would scan all that earlier tests have left
     app = SotApp(FakeClient(fleet()))
     async with app.run_test(size=(100, 30)) as pilot:
         opened = OpenDashboard(None, app.machine_state.client, app, pilot)
@@ -104,7 +116,7 @@ async def test_closed_screen_releases_what_was_rendered_for_it() -> None:
         assert found[-1] < found[0] + 5, found
 
 
-@pytest.mark.parametrize("keys", ["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"])
+@sweep(keys=["ctrl+p", "question_mark", "ctrl+r", "c", "r", "b x ctrl+s", "x", "N", "T"], in_gate=[("c",), ("x",)])
 async def test_dialog_is_centred_under_the_top_bar_with_its_buttons_visible_at_any_size(keys):
     async with open_fleet((120, 40), fleet_with_rows(lock=DEAD_HOLDER_LOCK), *keys.split()) as pilot:
         screen = pilot.app.screen

@@ -11,6 +11,7 @@ from textual.widgets import Input
 from sot_tui.engine.client import SendMessage
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.input_ways import WAYS, by_keys_in_gate
 from tests.support.screens.mail_fixtures import IDLE, wait_for_screen
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
 
     from tests.support.screens.real_engine import OpenDashboard
 
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 FAILED = "FAILED -> @nobody"
 
 
@@ -33,7 +33,7 @@ async def open_events(opened: OpenDashboard) -> LineList:
     return lines
 
 
-@WAYS
+@by_keys_in_gate
 async def test_selected_line_is_shown_in_full_below_and_can_be_copied(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -47,7 +47,8 @@ async def test_selected_line_is_shown_in_full_below_and_can_be_copied(comm_home:
         assert opened.widget_text("#message") == "Copied the line (if your terminal allows it)"
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_lines_follow_the_filter_as_it_is_set_and_cleared_and_back_leads_to_the_list(
     comm_home: Path, way: str
 ) -> None:
@@ -79,6 +80,7 @@ async def test_lines_follow_the_filter_as_it_is_set_and_cleared_and_back_leads_t
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
+@pytest.mark.stress
 async def test_wheel_over_the_log_scrolls_only_the_log(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, (80, 12)) as opened:

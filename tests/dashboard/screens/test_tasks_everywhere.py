@@ -17,6 +17,7 @@ from sot_tui.screens.dialogs.help import HelpScreen
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.mail.screen import MessagesScreen
+from tests.dashboard.input_ways import by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.mail_fixtures import STALE, body, index, mail_to, wait_for_screen
 from tests.support.screens.real_engine import (
     HOST,
@@ -36,12 +37,11 @@ DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summ
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
 ROOMY = (240, 60)
 """Where every key has its place in the key line."""
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SCREENS = [
     pytest.param(None, None, "Keys in the list of agents", id="nav"),
     pytest.param("m", MessagesScreen, "Keys in messages", id="mail"),
-    pytest.param("l", LocksScreen, "Keys in the list of locks", id="locks"),
-    pytest.param("e", EventsScreen, "Keys in the event log", id="events"),
+    pytest.param("l", LocksScreen, "Keys in the list of locks", id="locks", marks=pytest.mark.stress),
+    pytest.param("e", EventsScreen, "Keys in the event log", id="events", marks=pytest.mark.stress),
 ]
 ONLY_LOOKS = "this dashboard was opened read-only (--readonly)"
 
@@ -64,7 +64,7 @@ async def choose(opened: OpenDashboard, way: str, words: str) -> None:
         await opened.pilot.click(found, offset=(2, 0))
 
 
-@WAYS
+@by_mouse_in_gate
 @pytest.mark.parametrize(("key", "kind", "title"), SCREENS)
 async def test_help_is_for_the_current_screen_and_closes_again(
     comm_home: Path, way: str, key: str | None, kind: type | None, title: str
@@ -92,7 +92,7 @@ async def test_help_is_for_the_current_screen_and_closes_again(
             assert entry(home, "ready") == before, "the click was no view of what lies below"
 
 
-@WAYS
+@by_keys_in_gate
 async def test_address_chosen_in_the_palette_is_selected_in_the_list(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE, bb=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -106,7 +106,7 @@ async def test_address_chosen_in_the_palette_is_selected_in_the_list(comm_home: 
         assert entry(home, "bb")["done"] is True, "to go there is no view"
 
 
-@WAYS
+@by_mouse_in_gate
 async def test_leaving_the_palette_does_nothing(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -118,7 +118,7 @@ async def test_leaving_the_palette_does_nothing(comm_home: Path, way: str) -> No
         assert entry(home, "aa") == before
 
 
-@WAYS
+@by_keys_in_gate
 async def test_app_exits_cleanly_on_request(comm_home: Path, way: str) -> None:
     put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -174,7 +174,7 @@ async def test_read_only_dashboard_refuses_every_writing_key_with_a_reason_and_c
         assert not (comm_home.parent / "state" / "sot" / "tui").exists()
 
 
-@WAYS
+@by_keys_in_gate
 async def test_read_only_dashboard_shows_mail_and_refuses_its_writing_keys(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE)
     mail_to(home, "ready", "hello", sender="asks")

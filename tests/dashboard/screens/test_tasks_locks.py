@@ -15,11 +15,13 @@ from sot_tui.screens.dialogs.recover import LockRecoveryDialog
 from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.widgets import status_lines
 from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.input_ways import WAYS, by_keys_in_gate
 from tests.dashboard.old_lock import hold_old_lock
 from tests.support.screens.fleets import FakeClient, fleet
 from tests.support.screens.mail_fixtures import IDLE, wait_for_screen
 from tests.support.screens.real_engine import joined_dashboard, kill, put_entries
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -31,7 +33,6 @@ __all__ = ["either_transport"]
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 ROOMY = (160, 40)
 """Where every key has its place in the key line."""
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 
 @pytest.fixture(autouse=True)
@@ -56,8 +57,15 @@ async def open_dialog(opened: OpenDashboard, way: str) -> LockRecoveryDialog:
     return dialog
 
 
-@pytest.mark.parametrize("way", ["the key twice", "the buttons by keys", "the mouse"])
-@over_both_transports
+@pytest.mark.parametrize(
+    "way",
+    [
+        pytest.param("the key twice", marks=pytest.mark.stress),
+        pytest.param("the buttons by keys", marks=pytest.mark.stress),
+        "the mouse",
+    ],
+)
+@over_socket_in_gate
 async def test_recovered_lock_of_a_dead_holder_is_gone_and_the_next_write_succeeds(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -95,7 +103,10 @@ async def test_events_say_which_of_our_writes_cleared_the_lock_of_a_dead_holder(
         assert re.fullmatch(rf"the registry lock of \S+ pid {pid} was cleared by our own write \(clear done\)", told[0])
 
 
-@pytest.mark.parametrize("how", ["escape", "enter", "a click"])
+@pytest.mark.parametrize(
+    "how",
+    [pytest.param("escape", marks=pytest.mark.stress), "enter", pytest.param("a click", marks=pytest.mark.stress)],
+)
 async def test_cancelling_the_dialog_leaves_the_lock_unchanged(comm_home: Path, how: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -132,7 +143,8 @@ async def test_lock_of_a_live_holder_survives_clicks_all_over_the_dialog(comm_ho
             kill(holder)
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_choosing_the_lock_of_a_dead_holder_leads_to_recovery_and_shows_the_result(
     comm_home: Path, way: str
 ) -> None:
@@ -157,7 +169,7 @@ async def test_choosing_the_lock_of_a_dead_holder_leads_to_recovery_and_shows_th
         await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-@WAYS
+@by_keys_in_gate
 async def test_refresh_inspects_the_locks_on_disk_again(way: str) -> None:
     client = FakeClient(fleet())
     app = SotApp(client)

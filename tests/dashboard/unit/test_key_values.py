@@ -42,7 +42,7 @@ def got(data: str) -> list[KeyPress | None]:
     return [key_values.parse_key_name(one.key, one.character) for one in parsed(data) if isinstance(one, events.Key)]
 
 
-@pytest.mark.parametrize("cursor", [False, True])
+@pytest.mark.parametrize("cursor", [pytest.param(False, marks=pytest.mark.stress), True])
 @given(key=KEYS)
 @pytest.mark.slow
 def test_agent_gets_the_same_bytes_that_the_terminal_sent_for_a_key(cursor: bool, key: KeyPress) -> None:

@@ -40,16 +40,21 @@ NAME_TAKEN = StartRowResult(succeeded=False, message="taken", code="no_worktree"
 
 
 @pytest.mark.parametrize(
-    ("values", "field"),
+    ("values", "field", "message"),
     [
-        ({"folder": " "}, "folder"),
-        ({"agent": "command"}, "command"),
-        ({"agent": "command", "command": "make", "task": "Fix it"}, "task"),
-        ({"agent": "none", "task": "Fix it"}, "task"),
+        ({"folder": " "}, "folder", "Choose a folder first"),
+        ({"agent": "command"}, "command", "Type the command to run"),
+        ({"agent": "command", "command": "a 'b"}, "command", "Check the command: No closing quotation"),
+        (
+            {"agent": "command", "command": "make", "task": "Fix it"},
+            "task",
+            "This command is not a known agent, so it cannot take a task. Leave it empty",
+        ),
+        ({"agent": "none", "task": "Fix it"}, "task", "A shell cannot take a task. Leave it empty, or choose an agent"),
     ],
 )
-def test_form_is_refused_if_it_is_incomplete_or_its_task_has_no_agent(values, field):
-    assert StartAgentForm(**{"folder": "/src/shop", **values}).build_request(SHOP).field == field
+def test_form_is_refused_if_it_is_incomplete_or_its_task_has_no_agent(values, field, message):
+    assert StartAgentForm(**{"folder": "/src/shop", **values}).build_request(SHOP) == FormError(field, message)
 
 
 def test_no_proposal_replaces_a_folder_that_the_user_has_typed():

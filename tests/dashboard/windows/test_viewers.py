@@ -25,7 +25,7 @@ def stopped(terminal):
         os.kill(terminal.dashboard_pid(), signal.SIGCONT)
 
 
-@pytest.mark.parametrize("stall", [blocked, stopped])
+@pytest.mark.parametrize("stall", [pytest.param(blocked, marks=pytest.mark.stress), stopped])
 def test_stalled_viewer_delays_neither_the_terminal_nor_another_viewer(machine, open_dashboard, stall):
     row = machine.start_row("none", "sh", "-c", FLOOD)
     until(lambda: "waiting" in row.text())

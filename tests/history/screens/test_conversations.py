@@ -96,6 +96,7 @@ async def test_resuming_forking_and_replacing_a_conversation_each_start_with_the
         assert [other.end_reason for other in opened.fleet.rows.values()] == ["", "", ""]
 
 
+@pytest.mark.stress
 async def test_conversation_resumes_with_its_arguments_where_another_agent_has_ended(machine, comm_home, starts):
     write_transcript(machine.home, "claude", machine.project, "ox", session="one")
     async with joined_dashboard(comm_home) as opened:

@@ -66,6 +66,7 @@ def flat(opened: OpenDashboard) -> str:
 # -- before it is sent
 
 
+@pytest.mark.stress
 async def test_refused_message_shows_the_reason_and_keeps_the_draft(comm_home: Path) -> None:
     put_entries(comm_home, anna=STALE, bea=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -267,7 +268,9 @@ async def test_control_bytes_in_a_paste_are_made_visible(comm_home: Path) -> Non
         assert text.text == "one␛]0;pwned␇\ntwo"
 
 
-@pytest.mark.parametrize("long", ["x" * 100_001, "\t\n" * 20_001], ids=["line", "tabs"])
+@pytest.mark.parametrize(
+    "long", ["x" * 100_001, pytest.param("\t\n" * 20_001, marks=pytest.mark.stress)], ids=["line", "tabs"]
+)
 async def test_overlong_paste_says_that_its_end_is_missing(comm_home: Path, long: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home) as opened:
@@ -570,6 +573,7 @@ async def test_deleting_an_unsent_message_asks_first(comm_home: Path) -> None:
 # -- keys that come faster than they are answered
 
 
+@pytest.mark.stress
 async def test_fast_keys_each_reach_the_field_they_are_meant_for(comm_home: Path) -> None:
     """`c`, two letters, tab twice and the text, all before the first of them is answered."""
     put_entries(comm_home, anna=IDLE)

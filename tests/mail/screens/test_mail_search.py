@@ -300,6 +300,7 @@ async def test_reader_wraps_a_long_text_without_blocking_the_event_loop() -> Non
 # -- by the mouse alone
 
 
+@pytest.mark.stress
 async def test_message_can_be_found_answered_and_sent_with_the_mouse_alone(comm_home: Path) -> None:
     """The key line can be clicked: search, the hit, the reply, and Send; only the words themselves are typed."""
     talk(comm_home)

@@ -11,6 +11,7 @@ from textual.widgets import Input
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
+from tests.dashboard.input_ways import WAYS, by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
 
 ROOMY = (240, 40)
 """Where every key has its place in the key line."""
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 
 
 async def click_row(opened: OpenDashboard, row: int, times: int = 1) -> None:
@@ -46,7 +46,8 @@ async def click_row(opened: OpenDashboard, row: int, times: int = 1) -> None:
 # -- reading ----------------------------------------------------------------------------------------------------------
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_own_mail_is_shown_before_the_cursor_passes_it(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -63,7 +64,7 @@ async def test_own_mail_is_shown_before_the_cursor_passes_it(comm_home: Path, wa
         await opened.until(lambda: opened.fleet.get_mail(ME).unread == 0)
 
 
-@WAYS
+@by_keys_in_gate
 async def test_viewing_other_mail_shows_each_message_and_moves_no_cursor(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one", "two\n\nwith more", "three")
@@ -84,7 +85,7 @@ async def test_viewing_other_mail_shows_each_message_and_moves_no_cursor(comm_ho
         await opened.until(lambda: "has not read" not in body(opened), "its own session has read it")
 
 
-@WAYS
+@by_mouse_in_gate
 async def test_opened_message_scrolls_and_one_step_back_returns_to_the_index(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "\n".join(f"line {at}" for at in range(200)))
@@ -128,7 +129,8 @@ async def test_wheel_over_the_index_scrolls_only_the_index_and_selects_nothing(
 # -- what leads on ----------------------------------------------------------------------------------------------------
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_reply_is_filed_and_appears_below_the_message(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -143,7 +145,7 @@ async def test_reply_is_filed_and_appears_below_the_message(comm_home: Path, way
         assert [(line["from"], line["msg"]) for line in read_inbox(comm_home, "anna")] == [(ME, "main")]
 
 
-@WAYS
+@by_keys_in_gate
 async def test_search_sent_mail_and_all_conversations_each_lead_back(comm_home, way):
     async def go(key, label, names):
         await opened.trigger_action(way, key, label)
@@ -168,7 +170,8 @@ async def test_search_sent_mail_and_all_conversations_each_lead_back(comm_home, 
         assert not list((comm_home / "read").iterdir())
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_broadcast_from_the_mail_screen_asks_and_files_a_copy_for_each(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -184,7 +187,7 @@ async def test_broadcast_from_the_mail_screen_asks_and_files_a_copy_for_each(com
         assert [line["msg"] for handle in ("anna", "bob") for line in read_inbox(comm_home, handle)] == ["green"] * 2
 
 
-@WAYS
+@by_keys_in_gate
 async def test_compose_from_the_mail_screen_opens_a_new_message_and_returns(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -204,7 +207,7 @@ async def test_compose_from_the_mail_screen_opens_a_new_message_and_returns(comm
 # -- copying and the editor -------------------------------------------------------------------------------------------
 
 
-@WAYS
+@by_keys_in_gate
 async def test_copy_puts_the_escaped_message_on_the_clipboard(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one\x1b[2J\ntwo")
@@ -231,7 +234,7 @@ async def test_copy_takes_the_part_selected_with_the_mouse(comm_home: Path) -> N
         await opened.until(lambda: opened.app.clipboard == "second")
 
 
-@WAYS
+@by_keys_in_gate
 async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_leaves_no_file(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, anna=IDLE, bob=IDLE)
     mail_to(home, "bob", "one")
@@ -243,7 +246,7 @@ async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_leaves_no_
         assert list((comm_home.parent / "state").rglob("message.txt")) == []
 
 
-@WAYS
+@by_keys_in_gate
 async def test_reload_finds_mail_that_nobody_counts(comm_home, way):
     home = put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:

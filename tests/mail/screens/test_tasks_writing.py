@@ -10,6 +10,7 @@ from textual.widgets import Button, Input
 from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.input_ways import by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.mail_fixtures import (
     IDLE,
     ME,
@@ -21,7 +22,8 @@ from tests.support.screens.mail_fixtures import (
     wait_for_screen,
 )
 from tests.support.screens.real_engine import joined_dashboard, put_entries
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -50,8 +52,8 @@ async def refused(opened: OpenDashboard, handle: str, text: str) -> None:
     await opened.until(lambda: opened.app.screen is opened.nav)
 
 
-@WAYS
-@over_both_transports
+@by_mouse_in_gate
+@over_socket_in_gate
 async def test_new_message_goes_to_the_chosen_recipient_and_shows_the_protocols_line(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -74,6 +76,7 @@ async def test_new_message_goes_to_the_chosen_recipient_and_shows_the_protocols_
         await opened.until(lambda: drafts(comm_home) == [], "nothing is left of the draft")
 
 
+@pytest.mark.stress
 async def test_message_is_filed_through_the_send_button_with_the_keyboard_alone(comm_home: Path) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -93,6 +96,7 @@ async def test_message_is_filed_through_the_send_button_with_the_keyboard_alone(
         assert [line["msg"] for line in read_inbox(comm_home, "anna")] == ["hi"]
 
 
+@pytest.mark.stress
 @WAYS
 async def test_message_that_cannot_be_sent_says_why_and_stays_unchanged(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=STALE, bob=IDLE)
@@ -117,8 +121,8 @@ async def test_message_that_cannot_be_sent_says_why_and_stays_unchanged(comm_hom
         assert not (comm_home / "inbox" / "bob.jsonl").exists()
 
 
-@WAYS
-@over_both_transports
+@by_mouse_in_gate
+@over_socket_in_gate
 async def test_closed_draft_is_kept_counted_and_can_be_resumed(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -148,6 +152,7 @@ async def test_closed_draft_is_kept_counted_and_can_be_resumed(comm_home: Path, 
         assert opened.widget_text("#top").strip() == "Nobody needs you"
 
 
+@pytest.mark.stress
 @WAYS
 async def test_retried_unsent_message_is_refused_or_filed_and_removed_only_once_filed(
     comm_home: Path, way: str
@@ -172,6 +177,7 @@ async def test_retried_unsent_message_is_refused_or_filed_and_removed_only_once_
         await opened.until(lambda: opened.widget_text("#message") == "There are no drafts")
 
 
+@pytest.mark.stress
 @WAYS
 async def test_deleting_an_unsent_message_keeps_it_on_no_and_removes_its_file_on_yes(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=STALE)
@@ -192,6 +198,7 @@ async def test_deleting_an_unsent_message_keeps_it_on_no_and_removes_its_file_on
         await opened.until(lambda: "No drafts" in opened.screen_text())
 
 
+@pytest.mark.stress
 @WAYS
 async def test_broadcast_files_nothing_on_no_and_a_copy_for_each_on_yes(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE, bob=IDLE)
@@ -216,7 +223,7 @@ async def test_broadcast_files_nothing_on_no_and_a_copy_for_each_on_yes(comm_hom
         assert read_inbox(comm_home, ME) == []
 
 
-@WAYS
+@by_keys_in_gate
 async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_keeps_the_text(comm_home: Path, way: str) -> None:
     put_entries(comm_home, anna=IDLE)
     async with joined_dashboard(comm_home, ROOMY) as opened:

@@ -35,8 +35,8 @@ def no_terminal(monkeypatch):
         ("sh -c 'exit 3'", FILE, MessageBody("edited\x1b"), "edited␛", "ended with 3"),
         ("sh -c :", FILE, MessageBody(error="it is unreadable"), "mine", "it is unreadable"),
         ("sh -c :", EditorTempFile(error="there is no file"), EDITED, "mine", "there is no file"),
-        ("sh 'unclosed", FILE, EDITED, "edited", "cannot be split"),
-        ("/no/such/editor", FILE, EDITED, "edited", "could not be started"),
+        ("sh 'unclosed", FILE, EDITED, "edited", "the editor's command cannot be split into words"),
+        ("/no/such/editor", FILE, EDITED, "edited", "/no/such/editor could not be started: No such file or directory"),
     ],
 )
 async def test_text_is_kept_and_the_reason_given_if_an_editor_step_fails(command, file, body, text, error):

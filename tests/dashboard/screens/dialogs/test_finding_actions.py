@@ -96,7 +96,13 @@ async def test_first_page_of_help_has_the_keys_of_a_tmux_user():
 
 
 @pytest.mark.parametrize(
-    ("query", "key"), [("split", "w"), ("squash", "M             Then M:"), ("leave terminal", "F12"), ("Q", "Q")]
+    ("query", "key"),
+    [
+        pytest.param("split", "w", marks=pytest.mark.stress),
+        pytest.param("squash", "M             Then M:", marks=pytest.mark.stress),
+        ("leave terminal", "F12"),
+        ("Q", "Q"),
+    ],
 )
 async def test_help_is_searched_by_words_or_by_key(query, key):
     async with open_scene({"shop": "o"}, (80, 24)) as opened:

@@ -264,7 +264,14 @@ def _meaning(action: actions.UserAction) -> str:
     return about.get(action.name, action.name)
 
 
-@pytest.mark.parametrize("where", [KeyContext.AGENTS, KeyContext.LOCKS, KeyContext.EVENTS])
+@pytest.mark.parametrize(
+    "where",
+    [
+        KeyContext.AGENTS,
+        pytest.param(KeyContext.LOCKS, marks=pytest.mark.stress),
+        pytest.param(KeyContext.EVENTS, marks=pytest.mark.stress),
+    ],
+)
 async def test_help_shows_only_the_keys_of_the_current_screen(comm_home: Path, where: KeyContext) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home, (120, 140)) as opened:
@@ -287,7 +294,9 @@ async def test_help_shows_only_the_keys_of_the_current_screen(comm_home: Path, w
                 assert any(other.help in one for one in mine) or other.help not in text, other
 
 
-@pytest.mark.parametrize("width", [50, 80, 120, 200])
+@pytest.mark.parametrize(
+    "width", [50, pytest.param(80, marks=pytest.mark.stress), 120, pytest.param(200, marks=pytest.mark.stress)]
+)
 async def test_narrow_key_line_drops_the_least_important_keys(comm_home: Path, width: int) -> None:
     put_entries(comm_home, anna=WORKING)
     async with joined_dashboard(comm_home, (width, 30)) as opened:

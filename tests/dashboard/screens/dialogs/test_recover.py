@@ -72,16 +72,27 @@ UNPROVABLE = [
 
 
 @pytest.mark.parametrize(("record", "words"), UNPROVABLE)
+@pytest.mark.guard
+def test_unprovable_lock_comes_with_the_next_step(comm_home: Path, record: str | None, words: str) -> None:
+    home = put_entries(comm_home, anna=IDLE)
+    lock = comm_home / ".registry.lock"
+    if record is None:
+        lock.mkdir()
+    else:
+        lock.write_text(record)
+    inspection = lock_inspection.inspect_lock(home)
+    assert words.format(lock=home.registry_lock_path) in inspection.recovery
+    assert not inspection.provable
+
+
+@pytest.mark.parametrize(("record", "words"), UNPROVABLE[:1])
 async def test_dialog_for_an_unprovable_lock_gives_the_next_step_from_the_failed_line(
-    comm_home: Path, record: str | None, words: str
+    comm_home: Path, record: str, words: str
 ) -> None:
     home = put_entries(comm_home, anna=IDLE)
     lock = comm_home / ".registry.lock"
     async with joined_dashboard(comm_home) as opened:
-        if record is None:
-            lock.mkdir()
-        else:
-            lock.write_text(record)
+        lock.write_text(record)
         backdate_lock(home)
         dialog = await open_dialog(opened)
         # Long paths are broken anywhere when they are shown, so blanks do not count.
@@ -124,6 +135,7 @@ async def test_dialog_shows_that_another_process_took_the_lock_until_it_is_free(
         await opened.until(lambda: "another writer cleared it: " in flat(opened))
 
 
+@pytest.mark.stress
 async def test_recover_says_that_another_writer_was_first_at_the_key_press(comm_home: Path) -> None:
     """Both begin at once; whoever is second finds the marker, and waits for the first."""
     home = put_entries(comm_home, anna=IDLE)

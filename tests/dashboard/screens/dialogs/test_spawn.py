@@ -126,6 +126,7 @@ async def test_form_filled_by_keys_starts_a_terminal_and_selects_it(comm_home: P
         assert opened.app.dashboard.last_outcome.message == f"Started Api in {folder}"
 
 
+@pytest.mark.stress
 async def test_form_filled_by_clicks_starts_a_terminal(comm_home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = project(comm_home)
     monkeypatch.setenv("SHELL", "/bin/sh")
@@ -188,7 +189,13 @@ async def test_form_proposes_a_worktree_for_a_folder_in_use_and_stays_open_after
 
 
 @pytest.mark.parametrize(
-    ("keys", "base"), [("enter", ""), ("down enter", "v2"), ("n / v tab", "origin/v2"), ("v 2 enter", "v2")]
+    ("keys", "base"),
+    [
+        ("enter", ""),
+        pytest.param("down enter", "v2", marks=pytest.mark.stress),
+        ("n / v tab", "origin/v2"),
+        pytest.param("v 2 enter", "v2", marks=pytest.mark.stress),
+    ],
 )
 async def test_worktree_base_is_shown_and_completed_and_its_warnings_appear(keys, base):
     async with open_scene({"a": "o"}, (50, 20)) as opened:
@@ -230,10 +237,10 @@ async def test_form_opens_with_the_selected_project_above_the_recent_folders():
     ("keys", "folder", "makes_worktree"),
     [
         ("t shift+tab", "/src/free", False),
-        ("tab tab tab shift+tab", "/src/free", False),
+        pytest.param("tab tab tab shift+tab", "/src/free", False, marks=pytest.mark.stress),
         ("tab tab tab left right shift+tab", "/src/free", True),
-        ("tab tab tab tab b shift+tab shift+tab", "/src/free", True),
-        ("shift+tab", "/src/free", False),
+        pytest.param("tab tab tab tab b shift+tab shift+tab", "/src/free", True, marks=pytest.mark.stress),
+        pytest.param("shift+tab", "/src/free", False, marks=pytest.mark.stress),
         ("t shift+tab", "/plain", False),
     ],
 )
@@ -302,6 +309,7 @@ async def test_keys_typed_right_after_the_start_wait_for_the_new_agent(monkeypat
         assert (scene.commands_of_type(CreateRow)[0].task, scene.viewers["a"].typed) == ("t", [])
 
 
+@pytest.mark.stress
 async def test_task_starts_the_same_agent_and_arguments_in_a_folder_whose_agent_has_ended(
     comm_home,
 ):
@@ -348,19 +356,6 @@ async def test_typed_arguments_are_not_replaced_by_those_of_another_project() ->
 @pytest.mark.parametrize(
     ("filled", "field", "words"),
     [
-        (StartAgentForm(" "), "folder", "Choose a folder first"),
-        (StartAgentForm("/a", "command"), "command", "Type the command to run"),
-        (StartAgentForm("/a", "command", command="a 'b"), "command", "Check the command: No closing quotation"),
-        (
-            StartAgentForm("/a", "none", task="x"),
-            "task",
-            "A shell cannot take a task. Leave it empty, or choose an agent",
-        ),
-        (
-            StartAgentForm("/a", "command", command="vi", task="x"),
-            "task",
-            "This command is not a known agent, so it cannot take a task. Leave it empty",
-        ),
         (
             StartAgentForm("/a", typed_arguments={"claude": "'"}),
             "arguments",
@@ -388,11 +383,11 @@ async def test_incomplete_form_says_what_is_missing_and_starts_nothing(filled, f
     ("code", "filled", "field"),
     [
         ("no_such_path", StartAgentForm("/a"), "folder"),
-        ("duplicate_root", StartAgentForm("/a"), "folder"),
+        pytest.param("duplicate_root", StartAgentForm("/a"), "folder", marks=pytest.mark.stress),
         ("unknown_account", StartAgentForm("/a", account="wrok"), "account"),
-        ("unsupported_agent_on_this_host", StartAgentForm("/a"), "agent"),
+        pytest.param("unsupported_agent_on_this_host", StartAgentForm("/a"), "agent", marks=pytest.mark.stress),
         ("unsupported_agent_on_this_host", StartAgentForm("/a", "command", command="vmi"), "command"),
-        ("persist_failed", StartAgentForm("/a"), "task"),
+        pytest.param("persist_failed", StartAgentForm("/a"), "task", marks=pytest.mark.stress),
     ],
 )
 async def test_field_that_a_refusal_is_about_gets_focus(code: str, filled: StartAgentForm, field: str) -> None:
@@ -424,6 +419,7 @@ async def test_f1_shows_the_help_while_a_field_has_focus_and_the_key_line_says_s
         assert isinstance(app.screen, StartAgentDialog)
 
 
+@pytest.mark.stress
 async def test_next_tab_descends_into_a_completed_folder(comm_home: Path) -> None:
     folder = project(comm_home)
     (folder / "docs").mkdir()

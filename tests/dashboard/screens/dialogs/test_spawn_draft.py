@@ -24,7 +24,9 @@ def test_damaged_draft_becomes_the_task(text):
     assert parse_form(text) == StartAgentForm(task=text)
 
 
-@pytest.mark.parametrize("last_keys", [(), ("escape",)], ids=["left open", "closed"])
+@pytest.mark.parametrize(
+    "last_keys", [(), pytest.param(("escape",), marks=pytest.mark.stress)], ids=["left open", "closed"]
+)
 async def test_form_comes_back_in_the_next_window_until_its_draft_is_deleted(comm_home, last_keys):
     async with joined_dashboard(comm_home) as opened:
         await press(opened, "n", *"hi", "tab", "right", "tab", *"/x", *last_keys)

@@ -40,7 +40,14 @@ async def test_dashboard_in_the_home_folder_proposes_the_project_that_it_shows(m
         assert (await submit(opened, "n")).root == "/src/a"
 
 
-@pytest.mark.parametrize(("keys", "root"), [("down", "/src/web"), ("down down", "/src/a"), ("w tab", "/src/web")])
+@pytest.mark.parametrize(
+    ("keys", "root"),
+    [
+        pytest.param("down", "/src/web", marks=pytest.mark.stress),
+        ("down down", "/src/a"),
+        pytest.param("w tab", "/src/web", marks=pytest.mark.stress),
+    ],
+)
 async def test_codex_in_another_project_takes_the_first_two_fields(keys, root):
     async with open_scene({"a": "o"}) as opened:
         refuse_starts(opened, recent=("/src/web",))

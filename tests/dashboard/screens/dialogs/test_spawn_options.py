@@ -40,7 +40,7 @@ def list_fields(opened):
     return [row.id.split("-")[1] for row in rows if row.display]
 
 
-@pytest.mark.parametrize("way", ["enter", "click"])
+@pytest.mark.parametrize("way", ["enter", pytest.param("click", marks=pytest.mark.stress)])
 async def test_further_options_are_one_step_away(way):
     async with open_scene({}, (80, 24)) as opened:
         await open_form(opened, IN_GIT, agent="codex", where=WORKTREE)
@@ -88,8 +88,8 @@ def test_only_an_agent_leaves_a_folder_that_could_be_shared(command, can_share, 
     ("values", "is_sandbox"),
     [
         ({}, True),
-        ({"modes": {"claude": ""}}, False),
-        ({"modes": {"claude": "auto"}}, False),
+        pytest.param({"modes": {"claude": ""}}, False, marks=pytest.mark.stress),
+        pytest.param({"modes": {"claude": "auto"}}, False, marks=pytest.mark.stress),
         ({"typed_arguments": {"claude": "--permission-mode plan"}}, False),
     ],
 )

@@ -126,9 +126,23 @@ async def test_key_of_the_third_button_is_guarded_like_y():
     ("dialog", "verbs", "buttons", "key", "choice"),
     [
         (ConfirmDialog, ("End", "End and remove"), "Cancel (n) Yes, end (y) End and remove (R)", "R", 2),
-        (ConfirmDialog, ("Move", "Move all 3"), "Cancel (n) Yes, move (y) Move all 3 (A)", "A", 2),
+        pytest.param(
+            ConfirmDialog,
+            ("Move", "Move all 3"),
+            "Cancel (n) Yes, move (y) Move all 3 (A)",
+            "A",
+            2,
+            marks=pytest.mark.stress,
+        ),
         (ConfirmDialog, ("Continue", "Try now"), "Cancel (n) Yes, continue (y) Try now (T)", "A", 2),
-        (ChoiceDialog, ("Claude Code", "Codex"), "Cancel (n) Claude Code (1) Codex (2)", "2", 2),
+        pytest.param(
+            ChoiceDialog,
+            ("Claude Code", "Codex"),
+            "Cancel (n) Claude Code (1) Codex (2)",
+            "2",
+            2,
+            marks=pytest.mark.stress,
+        ),
         (ChoiceDialog, ("Claude Code", "Codex"), "Cancel (n) Claude Code (1) Codex (2)", "y", 1),
     ],
 )

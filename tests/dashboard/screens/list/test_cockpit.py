@@ -44,7 +44,16 @@ async def test_picture_in(theme, svg, txt):
         assert_snapshot(one.pilot, svg, txt)
 
 
-@SIZES
+@pytest.mark.parametrize(
+    "size",
+    [
+        pytest.param((50, 20), marks=pytest.mark.stress),
+        (80, 24),
+        pytest.param((120, 40), marks=pytest.mark.stress),
+        pytest.param((200, 60), marks=pytest.mark.stress),
+    ],
+    ids="{0[0]}x{0[1]}".format,
+)
 async def test_eleven_needs_among_forty_agents_take_at_most_two_keys_each_and_no_scrolling(size):
     async with open_scene(MANY_AGENTS, size) as one:
         desk = one.app.machine_state
@@ -63,7 +72,16 @@ async def test_eleven_needs_among_forty_agents_take_at_most_two_keys_each_and_no
         assert "Nobody needs you" in one.widget_text("#top")
 
 
-@SIZES
+@pytest.mark.parametrize(
+    "size",
+    [
+        (50, 20),
+        pytest.param((80, 24), marks=pytest.mark.stress),
+        pytest.param((120, 40), marks=pytest.mark.stress),
+        pytest.param((200, 60), marks=pytest.mark.stress),
+    ],
+    ids="{0[0]}x{0[1]}".format,
+)
 async def test_mouse_alone_can_answer_clear_undo_type_and_filter(size):
     async with open_scene({"api": "? make", "docs": "+ Links work", "shop": "* Cart"}, size) as one:
         if size[0] < 60:
@@ -112,11 +130,11 @@ def test_selected_line_is_always_visible_and_folds_count_all_the_others(sections
 @pytest.mark.parametrize(
     ("size", "new", "typed"),
     [
-        ((50, 20), (50, 16), (50, 16)),
-        ((80, 24), (80, 20), (80, 20)),
+        pytest.param((50, 20), (50, 16), (50, 16), marks=pytest.mark.stress),
+        pytest.param((80, 24), (80, 20), (80, 20), marks=pytest.mark.stress),
         ((100, 50), (100, 26), (100, 46)),
         ((120, 40), (80, 36), (80, 36)),
-        ((200, 60), (120, 50), (120, 50)),
+        pytest.param((200, 60), (120, 50), (120, 50), marks=pytest.mark.stress),
     ],
 )
 async def test_typing_takes_a_terminal_from_another_window_and_gives_it_the_size_of_its_place(size, new, typed):
@@ -217,9 +235,17 @@ async def test_lines_do_not_move_while_the_pointer_is_over_them():
         await one.until(lambda: one.lines.line_keys[0] == "row:c")
 
 
-async def test_top_bar_shows_counts_on_every_screen_and_f9_goes_to_the_need():
+@pytest.mark.parametrize(
+    "openers",
+    [
+        ("enter", "m", "x", "slash"),
+        pytest.param(("Z", "e", "l", "u", "n", "I", "T", "question_mark"), marks=pytest.mark.stress),
+    ],
+    ids=["one of each kind", "the others"],
+)
+async def test_top_bar_shows_counts_on_every_screen_and_f9_goes_to_the_need(openers):
     async with open_scene({"a": "? make", "b": "o"}) as one:
-        for keys in ("enter", "Z", "m", "e", "l", "u", "n", "I", "T", "x", "question_mark", "slash", "r h i"):
+        for keys in (*openers, "r h i"):
             await press(one, "down", *keys.split())
             assert "1 asks" in one.screen_text().split("\n")[0], keys
             await press(one, "f9")

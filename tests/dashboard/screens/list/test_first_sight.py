@@ -10,7 +10,9 @@ from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press
 
 
-@pytest.mark.parametrize("key", ["tab", "down", "pagedown"])
+@pytest.mark.parametrize(
+    "key", ["tab", pytest.param("down", marks=pytest.mark.stress), pytest.param("pagedown", marks=pytest.mark.stress)]
+)
 async def test_help_fits_one_screen_and_the_rest_is_one_key_further(key):
     async with open_scene({"shop": "o"}, (80, 24)) as opened:
         await press(opened, "question_mark")

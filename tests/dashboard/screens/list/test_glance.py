@@ -41,10 +41,12 @@ def says(pilot: Pilot[None], selector: str) -> str:
     [
         ((), "waiting for your answer", "has read it"),
         (("m", "m"), "The agent has not read the message yet", "waiting for your answer"),
-        (("m", "s"), "the agent has read it", "waiting for your answer"),
-        (("m", "slash", "down"), "that you have not seen", "waiting for your answer"),
-        (("u",), "Sending failed", "waiting for your answer"),
-        (("l",), "locked for too long", "waiting for your answer"),
+        pytest.param(("m", "s"), "the agent has read it", "waiting for your answer", marks=pytest.mark.stress),
+        pytest.param(
+            ("m", "slash", "down"), "that you have not seen", "waiting for your answer", marks=pytest.mark.stress
+        ),
+        pytest.param(("u",), "Sending failed", "waiting for your answer", marks=pytest.mark.stress),
+        pytest.param(("l",), "locked for too long", "waiting for your answer", marks=pytest.mark.stress),
     ],
 )
 @pytest.mark.slow

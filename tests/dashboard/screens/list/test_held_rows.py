@@ -70,7 +70,16 @@ async def test_heading_counts_a_new_need_if_no_row_is_free():
         assert headings_of(rows_of(opened)) == ["Working · 1 needs you ↓"]
 
 
-@pytest.mark.parametrize("how", ["leaving", "a key", "the window's focus", "time", "the screen"])
+@pytest.mark.parametrize(
+    "how",
+    [
+        "leaving",
+        "a key",
+        pytest.param("the window's focus", marks=pytest.mark.stress),
+        "time",
+        pytest.param("the screen", marks=pytest.mark.stress),
+    ],
+)
 async def test_lines_move_again_after(how, monkeypatch):
     async with open_scene(AGENTS) as opened:
         before = await point(opened)

@@ -12,7 +12,11 @@ from tests.support.screens.mail_fixtures import IDLE, ME, body, mail_to, mark_al
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 from tests.support.screens.scenes import Scene, open_scene, press
 
-SIZES = pytest.mark.parametrize("size", [(80, 24), (120, 40), (200, 60)], ids=str)
+SIZES = pytest.mark.parametrize(
+    "size",
+    [(80, 24), pytest.param((120, 40), marks=pytest.mark.stress), pytest.param((200, 60), marks=pytest.mark.stress)],
+    ids=str,
+)
 TO_API = inbox_message(1, "docs-box", "Which port?", 540, inbox="api-box")
 
 
@@ -122,7 +126,9 @@ async def test_line_resizes_no_agent_and_names_no_key_while_the_user_types(size)
         await see(opened, "Which port?")
 
 
-@pytest.mark.parametrize("is_reported", [True, False], ids=["request", "dialog"])
+@pytest.mark.parametrize(
+    "is_reported", [True, pytest.param(False, marks=pytest.mark.stress)], ids=["request", "dialog"]
+)
 async def test_line_gives_its_row_to_a_question_that_needs_it(is_reported):
     has_line = set()
     for length in range(8, 13) if is_reported else range(3, 9):
@@ -155,7 +161,15 @@ async def test_long_hostile_text_is_inert_and_leaves_room_for_the_age_and_key():
         assert "\x1b" not in opened.screen_text()
 
 
-@pytest.mark.parametrize(("activity", "keys"), [("? make", ""), ("+ Done", ""), ("x", ""), ("* Busy", "plus")])
+@pytest.mark.parametrize(
+    ("activity", "keys"),
+    [
+        ("? make", ""),
+        pytest.param("+ Done", "", marks=pytest.mark.stress),
+        pytest.param("x", "", marks=pytest.mark.stress),
+        ("* Busy", "plus"),
+    ],
+)
 async def test_key_line_offers_unread_mail_at_80_columns(activity, keys):
     async with open_scene({"api": activity, "docs": "? make"}, (80, 24)) as opened:
         opened.nav.select("api-box")

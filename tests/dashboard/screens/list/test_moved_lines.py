@@ -16,6 +16,7 @@ from sot_tui.screens.mail.unsent import DraftsScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
+from tests.dashboard.input_ways import by_mouse_in_gate
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, ENTRIES, FREE_LOCK, FakeClient, agents, entry, fleet
 
 if TYPE_CHECKING:
@@ -73,15 +74,15 @@ async def test_click_counts_if_only_other_lines_have_moved(monkeypatch: pytest.M
         assert client.commands_of_type(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 
 
-@pytest.mark.parametrize("way", ["keys", "mouse"])
+@by_mouse_in_gate
 @pytest.mark.parametrize(
     ("keys", "kind"),
     [
         (("e",), EventsScreen),
         (("m",), MessagesScreen),
-        (("m", "m"), MessagesScreen),
-        (("m", "s"), MessagesScreen),
-        (("m", "slash"), MessagesScreen),
+        pytest.param(("m", "m"), MessagesScreen, marks=pytest.mark.stress),
+        pytest.param(("m", "s"), MessagesScreen, marks=pytest.mark.stress),
+        pytest.param(("m", "slash"), MessagesScreen, marks=pytest.mark.stress),
         (("u",), DraftsScreen),
     ],
 )

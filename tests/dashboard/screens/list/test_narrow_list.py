@@ -1,6 +1,7 @@
 """The list beside an 80-column terminal, the straightness of its columns, and which lines it leaves out."""
 
 import re
+from itertools import product
 
 import pytest
 
@@ -80,7 +81,19 @@ async def test_long_question_gets_more_rows_while_there_is_room():
         assert command.replace(" ", "") in text.replace(" ", "")
 
 
-@pytest.mark.parametrize("size", [(30, 60), (60, 60), (80, 24), (80, 100), (120, 40), (140, 60), (160, 40), (200, 60)])
+@pytest.mark.parametrize(
+    "size",
+    [
+        pytest.param((30, 60), marks=pytest.mark.stress),
+        pytest.param((60, 60), marks=pytest.mark.stress),
+        (80, 24),
+        pytest.param((80, 100), marks=pytest.mark.stress),
+        (120, 40),
+        pytest.param((140, 60), marks=pytest.mark.stress),
+        pytest.param((160, 40), marks=pytest.mark.stress),
+        (200, 60),
+    ],
+)
 async def test_columns_are_straight_with_a_long_project_name_and_two_vendors(size):
     async with open_scene(build_morning(), size) as opened:
         rows = rows_of(opened)
@@ -92,14 +105,13 @@ async def test_columns_are_straight_with_a_long_project_name_and_two_vendors(siz
         assert len(vendors) <= 1
 
 
-@pytest.mark.parametrize("width", [8, 26, 33, 38, 53, 54, 64, 78])
-async def test_every_row_is_one_cell_narrower_than_the_list(width):
+async def test_every_row_is_one_cell_narrower_than_the_list():
     night = build_morning()
     night.put("世界" * 9, "? " + "世界 " * 40)
     async with open_scene(night) as opened:
         lines = opened.lines
         for slot in lines._ordered:
-            for height in range(1, 6):
+            for width, height in product((8, 26, 33, 38, 53, 54, 64, 78), range(1, 6)):
                 lines._slots = [slot._replace(rows=height, part=part) for part in range(height)]
                 rendered = (lines._get_line_key_and_spans_at_row(part, width)[1] for part in range(height))
                 assert {show.cell_width("".join(span.text for span in row)) for row in rendered} == {width - 1}

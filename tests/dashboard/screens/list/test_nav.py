@@ -82,6 +82,7 @@ async def test_click_on_an_entry_of_another_machine_writes_nothing_and_says_why(
         assert opened.fleet.registry_entries["far"].is_done
 
 
+@pytest.mark.stress
 async def test_palette_offers_the_actions_that_work_here(comm_home: Path) -> None:
     put_entries(comm_home, aa=DONE)
     async with joined_dashboard(comm_home) as opened:

@@ -27,6 +27,7 @@ from sot_tui.screens.dialogs.confirm import ConfirmDialog
 from sot_tui.screens.list.nav import AgentListScreen
 from sot_tui.screens.show import SanitizedTextWidget
 from sot_tui.screens.terminals import live, question
+from tests.dashboard.input_ways import WAYS, by_keys_in_gate
 from tests.dashboard.screens.list.test_nav_row_pictures import select
 from tests.support.screens.fleets import FakeClient, fleet_with_rows
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard
@@ -38,7 +39,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 ROOMY = (120, 40)
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
 SHELL = ("/bin/sh", "-c", "echo up; read x")
 ASKING = r"""
 sot-tui join
@@ -84,7 +84,7 @@ def asked(app: SotApp) -> str:
     return " ".join(str(words.content) for words in app.screen.query(SanitizedTextWidget))
 
 
-@WAYS
+@by_keys_in_gate
 async def test_terminal_is_ended_run_again_and_removed_after_a_confirmation_each_time(
     comm_home: Path, way: str
 ) -> None:
@@ -119,7 +119,8 @@ async def test_terminal_is_ended_run_again_and_removed_after_a_confirmation_each
         await opened.until(lambda: opened.widget_text("#message") == "Removed sh in Api")
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_terminal_continues_after_its_dialog_is_answered_from_the_list(comm_home, way, monkeypatch):
     monkeypatch.setattr(question, "READ_SECS", 0)
     async with joined_dashboard(comm_home, ROOMY) as opened:

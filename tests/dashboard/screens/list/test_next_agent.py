@@ -57,7 +57,7 @@ async def test_move_is_the_users_even_if_a_redraw_comes_before_the_list_reports_
         await opened.until(lambda: "Answered ask1" in opened.screen_text())
 
 
-@pytest.mark.parametrize("key", ["space", "f9"])
+@pytest.mark.parametrize("key", ["space", pytest.param("f9", marks=pytest.mark.stress)])
 async def test_next_visits_questions_first_and_reaches_every_agent(key):
     async with open_scene(NEEDS) as opened:
         assert await visit(opened, "j" + f" {key}" * 6) == "ask2 ask1 done1 done2 ask1 ask2 done1"
@@ -124,6 +124,7 @@ async def test_start_form_proposes_the_main_checkout_of_a_worktree_if_there_is_o
         assert await proposed_folder(opened) == proposed
 
 
+@pytest.mark.stress
 async def test_start_form_title_says_that_a_draft_supplied_another_folder():
     async with open_scene({"blog": "o", "shop": "o"}, (50, 20)) as opened:
         await press(opened, "j", "k", "n", "t", "escape", "n")

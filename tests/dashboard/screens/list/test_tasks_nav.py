@@ -19,9 +19,11 @@ from sot_tui.screens.locks import LocksScreen
 from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
+from tests.dashboard.input_ways import WAYS, by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.mail_fixtures import STALE, body, mail_to, wait_for_screen
 from tests.support.screens.real_engine import entry, joined_dashboard, put_entries
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -35,8 +37,6 @@ WORKING: dict[str, object] = {"state": "working", "floor": "user", "note": "n", 
 BLOCKED: dict[str, object] = {"state": "blocked", "dialog": "Allow Bash?", "summary": "Allow Bash?"}
 ROOMY = (200, 40)
 """Where the key line has room for all that is clicked there."""
-WAYS = pytest.mark.parametrize("way", ["keys", "mouse"])
-SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40)], ids=["narrow", "medium", "wide"])
 
 
 async def choose(opened: OpenDashboard, handle: str) -> None:
@@ -109,8 +109,10 @@ async def test_selection_moved_by_keys_stays_visible_and_marks_nothing_as_viewed
 # -- viewing ----------------------------------------------------------------------------------------------------------
 
 
-@SIZES
-@over_both_transports
+@pytest.mark.parametrize(
+    "size", [(50, 20), pytest.param((80, 24), marks=pytest.mark.stress), (120, 40)], ids=["narrow", "medium", "wide"]
+)
+@over_socket_in_gate
 async def test_click_clears_done_and_shows_the_detail_at_each_screen_width(
     comm_home: Path, size: tuple[int, int]
 ) -> None:
@@ -123,7 +125,7 @@ async def test_click_clears_done_and_shows_the_detail_at_each_screen_width(
         assert entry(home, "aa")["done"] is True
 
 
-@WAYS
+@by_keys_in_gate
 async def test_mark_seen_clears_only_the_selected_done_and_explains_if_there_is_none(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE, bb=DONE, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -137,7 +139,7 @@ async def test_mark_seen_clears_only_the_selected_done_and_explains_if_there_is_
         await opened.until(lambda: opened.widget_text("#message") == "busy has no finished work to mark as seen")
 
 
-@pytest.mark.parametrize("how", ["enter", "a double click"])
+@pytest.mark.parametrize("how", ["enter", pytest.param("a double click", marks=pytest.mark.stress)])
 async def test_opening_mail_marks_done_as_viewed_except_on_another_machine(comm_home: Path, how: str) -> None:
     home = put_entries(comm_home, aa=DONE, far={"host": "laptop", **DONE})
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -159,7 +161,7 @@ async def test_opening_mail_marks_done_as_viewed_except_on_another_machine(comm_
         assert not list((comm_home / "read").glob("*.cursor")), "a look moves no cursor"
 
 
-@WAYS
+@by_keys_in_gate
 async def test_key_for_messages_opens_the_agents_exchange_and_leaves_its_turn_unseen(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, aa=DONE, far={"host": "laptop", **DONE})
     before = {handle: entry(home, handle) for handle in ("aa", "far")}
@@ -176,7 +178,8 @@ async def test_key_for_messages_opens_the_agents_exchange_and_leaves_its_turn_un
     assert not list((comm_home / "read").glob("*.cursor")), "a look moves no cursor"
 
 
-@WAYS
+@pytest.mark.stress
+@pytest.mark.parametrize("way", WAYS)
 async def test_next_cycles_through_those_who_need_the_user_and_marks_none_as_viewed(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, ready=DONE, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -196,8 +199,8 @@ async def test_next_cycles_through_those_who_need_the_user_and_marks_none_as_vie
         await opened.until(lambda: opened.widget_text("#message") == "Nobody needs you")
 
 
-@WAYS
-@over_both_transports
+@by_keys_in_gate
+@over_socket_in_gate
 async def test_snooze_is_saved_can_be_undone_and_explains_a_refusal(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, asks=BLOCKED, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -239,7 +242,7 @@ async def test_filter_opens_and_closes_by_mouse_as_it_does_by_keys(comm_home: Pa
 # -- removing ---------------------------------------------------------------------------------------------------------
 
 
-@WAYS
+@by_mouse_in_gate
 async def test_remove_keeps_everything_on_no_and_takes_only_the_entry_on_yes(comm_home: Path, way: str) -> None:
     home = put_entries(comm_home, gone=STALE, busy=WORKING)
     inbox = comm_home / "inbox" / "gone.jsonl"
@@ -272,7 +275,7 @@ async def test_remove_keeps_everything_on_no_and_takes_only_the_entry_on_yes(com
 # -- what leads elsewhere ---------------------------------------------------------------------------------------------
 
 
-@WAYS
+@by_keys_in_gate
 async def test_copy_puts_the_address_on_the_clipboard_and_says_so(comm_home: Path, way: str) -> None:
     put_entries(comm_home, busy=WORKING)
     async with joined_dashboard(comm_home, ROOMY) as opened:
@@ -285,15 +288,15 @@ async def test_copy_puts_the_address_on_the_clipboard_and_says_so(comm_home: Pat
 
 LEADING = [
     pytest.param("r", "write", ComposeScreen, "Write to @busy", id="write"),
-    pytest.param("c", "", ComposeScreen, "the selected address", id="compose"),
-    pytest.param("b", "", ComposeScreen, "To 1 agent, all online", id="to-all"),
-    pytest.param("l", "", LocksScreen, "No inbox is locked", id="locks"),
+    pytest.param("c", "", ComposeScreen, "the selected address", id="compose", marks=pytest.mark.stress),
+    pytest.param("b", "", ComposeScreen, "To 1 agent, all online", id="to-all", marks=pytest.mark.stress),
+    pytest.param("l", "", LocksScreen, "No inbox is locked", id="locks", marks=pytest.mark.stress),
     pytest.param("e", "", EventsScreen, "joined as @operator-box", id="events"),
-    pytest.param("u", "", DraftsScreen, "No drafts", id="not-sent"),
+    pytest.param("u", "", DraftsScreen, "No drafts", id="not-sent", marks=pytest.mark.stress),
 ]
 
 
-@WAYS
+@by_mouse_in_gate
 @pytest.mark.parametrize(("key", "label", "kind", "words"), LEADING)
 async def test_each_screen_shows_its_content_and_leads_back(
     comm_home: Path, way: str, key: str, label: str, kind: type, words: str

@@ -6,6 +6,7 @@ import pytest
 
 from sot_tui.base.errors import SotError
 from sot_tui.screens.conversation.values import NOT_FOUND, NOT_SEARCHED
+from sot_tui.screens.terminals.search_matches import SearchedRow, SearchResults, find_matches
 from tests.history.screens.conversation.logs import answer, turns
 from tests.history.screens.conversation.test_view import ROW, dashboard, ours
 from tests.support.screens.fake_viewer import FakeViewer
@@ -50,6 +51,7 @@ async def test_search_moves_between_the_screen_and_the_conversation(log):
         await screen.sees("a heron on the screen")
 
 
+@pytest.mark.stress
 async def test_text_that_is_only_on_the_screen_is_found(log):
     async with dashboard(ours(log), "v", terminal=SCREEN) as screen:
         await screen.sees("okapi")
@@ -82,16 +84,24 @@ async def test_missing_log_is_not_said_to_lack_the_word(log):
         (b"a heron", "No matches"),
         (ALTERNATE + b"a heron", "None on this screen"),
         (b"pelican flag" + b"\r\nline" * 2100, "None in the lines that are kept"),
-        (b"x" * 77 + b"pelican flag", "1 of 1"),
+        pytest.param(b"x" * 77 + b"pelican flag", "1 of 1", marks=pytest.mark.stress),
         (b"x" * 77 + b"pelican flag" + b"\r\nline" * 50, "1 of 1"),
-        (b"the Pelican\r\n  flag", "1 of 1"),
     ],
-    ids=["whole", "alternate", "dropped", "wrapped", "wrapped in the scrollback", "wrapped by the program"],
+    ids=["whole", "alternate", "dropped", "wrapped", "wrapped in the scrollback"],
 )
 async def test_terminal_without_a_conversation_says_what_was_searched(output, state):
     async with entered(FakeViewer(output), "v") as (opened, _):
         await press(opened, "slash", *"pelican", "space", *"flag")
         await expect_state(opened, state)
+
+
+@pytest.mark.guard
+def test_words_that_the_program_has_wrapped_count_as_one_match():
+    screen = FakeViewer(b"the Pelican\r\n  flag").terminal.snapshot(0.0)
+    rows = [SearchedRow(index, cells, wrapped=0) for index, cells in enumerate(screen.rows)]
+    results = SearchResults(find_matches(rows, "pelican flag"))
+    assert [match.row_index for match in results.matches] == [0, 1]
+    assert results.starts == [0]
 
 
 async def test_last_screen_of_an_ended_terminal_is_all_that_is_searched():

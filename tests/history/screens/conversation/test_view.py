@@ -27,10 +27,10 @@ from tests.support.screens.fake_viewer import FakeViewer
 from tests.support.screens.fleets import NOW, fleet
 from tests.support.screens.pictures import assert_snapshot, open_fleet
 from tests.support.screens.real_engine import OpenDashboard
+from tests.support.sweeps import sweep
 
 ANSWER = "Limits now apply **per API key**.\n\n- Anonymous calls share one bucket\n- Should they get `401` instead?"
 ROW = RowSnapshot("ws-api", "api", "api", "/src/api", "claude", "ready", is_agent=True, foreground_agent="claude")
-SIZES = pytest.mark.parametrize("size", [(120, 40), (80, 24), (50, 20)], ids="{0[0]}x{0[1]}".format)
 OPTIONS = values.RenderOptions(60, 10, dict.fromkeys(view._ROLES, Style()))
 
 
@@ -91,7 +91,11 @@ async def test_conversation_of_a_selected_session_in_another_terminal_is_followe
         await screen.sees("One more thing")
 
 
-@SIZES
+@pytest.mark.parametrize(
+    "size",
+    [pytest.param((120, 40), marks=pytest.mark.stress), pytest.param((80, 24), marks=pytest.mark.stress), (50, 20)],
+    ids="{0[0]}x{0[1]}".format,
+)
 async def test_focus_returns_to_the_list_after_searching_and_copying_in_the_reader(log, size):
     async with dashboard(outside(session(log)), "v", size=size) as screen:
         await screen.sees("Anonymous calls")
@@ -202,7 +206,7 @@ async def test_enter_says_where_the_session_runs_if_there_is_no_pane_to_go_to(lo
         await screen.sees(words)
 
 
-@pytest.mark.parametrize("key", ["h", "W"])
+@sweep(key=["h", "W"], in_gate=[("h",)])
 @pytest.mark.parametrize(
     ("agent", "usual", "headless"),
     [("claude", '"entrypoint":"cli"', '"entrypoint":"sdk-cli"'), ("codex", '"source":"cli"', '"source":"exec"')],
