@@ -68,7 +68,6 @@ def test_tasks_that_all_add_to_the_changelog_land_with_one_check_one_move_and_on
     assert (project.tip("main"), [(tree / tree.name[-1]).exists() for tree in trees]) == (before, [True] * 3)
 
 
-@pytest.mark.stress
 def test_undo_brings_back_both_tasks_that_made_the_same_change(project):
     trees = [project.agent(name, {"same": "x\n"}) for name in "ab"]
     assert "main already has the changes of wt/b" in land(project, "ab")
@@ -132,7 +131,6 @@ def test_no_task_is_blamed_when_main_has_broken_since_the_first_task_passed(proj
     assert land(project, "ab", code=1).count("also fails on main alone") == 2
 
 
-@pytest.mark.stress
 def test_no_agent_is_blamed_if_the_base_fails_too(project, runs):
     for name in "abc":
         project.agent(name)
@@ -217,7 +215,6 @@ def test_git_merges_the_changelog_if_gitattributes_names_a_driver(project, attri
     assert (project.work / "CHANGELOG.md").read_text() == LOG.format("- a\n" if code else "- a\n- b\n")
 
 
-@pytest.mark.stress
 @pytest.mark.needs("npm")
 def test_npm_regenerates_a_lone_conflicting_lock_file_once_there_is_a_setup(project):
     def add_package(folder, name):

@@ -121,7 +121,6 @@ async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_hom
         await sees(opened, "Merge wt/b into main", "Queued Already in the merge queue: a")
 
 
-@pytest.mark.stress
 @over_socket_in_gate
 async def test_undo_takes_back_leftovers_that_were_committed_and_rebased_onto_another_target(project, comm_home):
     project.write(project.agent("a"), {"forgotten": "x\n"})

@@ -41,7 +41,6 @@ def test_pull_request_from_a_fork_has_a_good_title_the_template_and_an_upstream(
     assert (pull.draft, pull.state) == (False, "OPEN")
 
 
-@pytest.mark.stress
 def test_open_that_cannot_work_pushes_nothing_and_gives_the_reason(shop, github):
     shop.git("switch", "-qc", "notes")
     shop.save(shop.work, {"diary": "private\n"})
@@ -148,7 +147,6 @@ def test_only_the_commits_after_a_merge_get_a_new_pull_request(shop, github):
     assert (github.pulls[1].title, github.pulls[1].commits) == ("Write later", [shop.tip("wt/a")])
 
 
-@pytest.mark.stress
 def test_open_uses_its_own_branch_if_an_earlier_task_left_one_of_that_name(shop, github):
     shop.agent("a")
     shop.merge("a", "--pr")
@@ -162,7 +160,6 @@ def test_open_uses_its_own_branch_if_an_earlier_task_left_one_of_that_name(shop,
     assert (github.tip("wt/a"), github.tip("wt/a-2")) == (earlier, shop.tip("wt/a"))
 
 
-@pytest.mark.stress
 def test_worktree_stays_if_the_merged_pull_request_was_reverted(shop, github):
     tree = shop.agent("a")
     shop.merge("a", "--pr")

@@ -84,7 +84,6 @@ def test_reused_scratch_worktree_keeps_only_generated_folders_and_stays_isolated
         assert "Merged" in project.merge(name)
 
 
-@pytest.mark.stress
 @pytest.mark.e2e
 def test_hooks_that_need_the_set_up_or_announce_a_commit_each_run_at_the_right_time(project, tmp_path):
     project.git("config", "core.hooksPath", "hooks.o")
@@ -123,7 +122,6 @@ def test_checkout_specific_settings_and_tracked_hooks_apply_to_the_merge(project
     assert project.git("log", "-1", "--merges", "--format=%s") == "by the merged hook\n"
 
 
-@pytest.mark.stress
 @pytest.mark.e2e
 def test_target_that_moves_during_the_check_is_left_where_it_is(project):
     project.agent("a")
@@ -209,7 +207,6 @@ def test_suggested_commit_message_says_whether_files_are_added_or_removed(projec
     assert suggestion() == "Remove old"
 
 
-@pytest.mark.stress
 @pytest.mark.e2e
 def test_submodule_commit_that_is_only_in_the_worktree_stops_the_merge_until_pushed(project, tmp_path):
     project.git("config", "--global", "protocol.file.allow", "always")
@@ -270,7 +267,6 @@ def test_squash_after_a_reverted_merge_never_lands_half_of_the_work(project):
         assert {name, f"{name}-fix"} <= set(project.git("ls-files").split())
 
 
-@pytest.mark.stress
 @pytest.mark.e2e
 def test_squash_of_a_branch_that_starts_at_the_remote_keeps_the_commits_of_colleagues(project, tmp_path):
     project.git("clone", "-q", ".", str(tmp_path))

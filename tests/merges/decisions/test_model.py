@@ -54,8 +54,8 @@ STEPS = {
 }
 LOCAL_STEPS = STEPS | {"merge_by_hand": 3, "rename_target": 1}
 REQUEST_STEPS = STEPS | {"land": 6, "change_branch": 5, "end_request": 2}
-GATE_SEEDS = (4,)
-"""This one lands locally. The odd seeds land through pull requests, at twice the cost."""
+GATE_SEEDS = (4, 5)
+"""One lands locally and one through pull requests. Together they draw every step that the first six seeds do."""
 
 
 @dataclass(eq=False)
