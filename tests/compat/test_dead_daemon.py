@@ -76,7 +76,7 @@ def results_after(machine, number):
     return [(line, code, re.sub(r"\b[0-9a-f]{6,}\b|\d+", "N", output)) for line, code, output in results]
 
 
-@pytest.mark.parametrize("told_the_socket", [False, True])
+@pytest.mark.parametrize("told_the_socket", [False, pytest.param(True, marks=pytest.mark.stress)])
 def test_commands_act_the_same_after_a_daemon_kill_as_after_a_stop(machine, monkeypatch, told_the_socket):
     if told_the_socket:  # as in a terminal that the daemon started
         monkeypatch.setenv("SOT_SOCKET", endpoints.local_socket_path(get_current_comm_home(), os.environ))

@@ -81,6 +81,7 @@ async def test_old_server_gives_the_same_threads_as_a_new_engine(comm_home, far)
             assert await describe(there, command) == await describe(opened.app.machine_state, command)
 
 
+@pytest.mark.stress
 async def test_count_of_an_old_server_goes_down_only_by_what_is_read_however_old_that_is(comm_home, far):
     deliver(far, "api", ME_THERE, {"long ago": 0})
     deliver(far, "web", ME_THERE, {f"report {number}": number for number in range(1, 601)}, to="")
@@ -125,6 +126,7 @@ async def test_old_server_is_asked_only_for_what_has_changed_and_its_limits_are_
         assert (page.messages[-1].text, fetches) == ("thanks", [ReadInbox("web")])
 
 
+@pytest.mark.stress
 async def test_inbox_beyond_the_first_search_of_an_old_server_is_fetched_when_it_is_wanted(comm_home, far):
     handles = {f"gone-{number}" for number in range(257)}
     for handle in handles:
@@ -152,7 +154,7 @@ async def test_unreadable_inbox_of_an_old_server_is_named_and_tried_again(comm_h
 
 
 @pytest.mark.as_user
-@pytest.mark.parametrize("released_side", ["host", "dashboard", "neither"])
+@pytest.mark.parametrize("released_side", ["host", "dashboard", pytest.param("neither", marks=pytest.mark.stress)])
 def test_mail_is_read_and_answered_in_a_second_window(machine, comm_home, commands_473d09c, released_side):
     """The first window hosts the engine, because an old daemon on this machine would be replaced."""
 

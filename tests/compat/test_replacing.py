@@ -95,6 +95,7 @@ def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, ins
     )
 
 
+@pytest.mark.stress
 def test_buttons_and_queued_prompts_survive_replacing_the_daemon(machine, install, claude, monkeypatch):
     machine.write(".local/bin/claude", "#!/bin/sh\nexec cat\n").chmod(0o700)
     with ntfy_server.serving() as server:
@@ -138,6 +139,7 @@ def test_one_of_several_racing_commands_replaces_the_daemon_and_all_reach_the_ne
     assert [racer.returncode for racer in racers] == [0, 0, 0]
 
 
+@pytest.mark.stress
 def test_newer_daemon_stays_when_two_installs_are_used_in_turn(machine, install):
     older = str(install(1))
     newer = str(install(2))
@@ -196,7 +198,7 @@ def systemctl(machine):
     return machine.write("asked", "")
 
 
-@pytest.mark.parametrize("command", [[COMMAND, "list"], [SOTD, "restart"]])
+@pytest.mark.parametrize("command", [[COMMAND, "list"], pytest.param([SOTD, "restart"], marks=pytest.mark.stress)])
 def test_daemon_run_by_systemd_is_restarted_by_systemd(machine, install, systemctl, command):
     start(machine, install(1), f"export SYSTEMD_EXEC_PID=$$; exec {QUOTED_SOTD} run")
     subprocess.run(command, check=True)
@@ -204,7 +206,7 @@ def test_daemon_run_by_systemd_is_restarted_by_systemd(machine, install, systemc
     until(lambda: engine().version == about.get_package_version())
 
 
-@pytest.mark.parametrize("fault", ["another install", "ends the agents"])
+@pytest.mark.parametrize("fault", [pytest.param("another install", marks=pytest.mark.stress), "ends the agents"])
 def test_service_is_left_alone_if_a_restart_would_not_help_or_would_do_harm(machine, install, systemctl, fault):
     command = shutil.copy(SOTD, machine.home) if fault == "another install" else SOTD
     if fault == "ends the agents":

@@ -43,14 +43,18 @@ def running(morning):
     return morning
 
 
-@pytest.mark.usefixtures("running")
-def test_commands_that_read_tasks_keep_their_exit_codes_and_json_keys():
+def assert_reading_calls_lose_nothing():
     def lost():
         return find_lost_facts_since("049137a", "reading tasks", {line: observe_call(line) for line in READING_CALLS})
 
     until(lambda: not lost(), lost)  # some keys appear only once the daemon has read everything
 
 
-def test_commands_that_plan_and_land_tasks_keep_their_exit_codes(running):
+def assert_writing_calls_lose_nothing(running):
     running.write("spring.md", "# Spring\n\n- [ ] Tulips\n  - [ ] Vases\n- [ ] Roses\n- [x] Snowdrops\n")
     assert find_lost_facts_since("049137a", "writing tasks", observe_calls_in_order(WRITING_CALLS)) == []
+
+
+def test_commands_that_read_plan_and_land_tasks_keep_their_exit_codes_and_json_keys(running):
+    assert_reading_calls_lose_nothing()
+    assert_writing_calls_lose_nothing(running)

@@ -32,19 +32,23 @@ WRITING_CALLS = (
 )
 
 
-def test_commands_that_read_decided_tasks_keep_their_exit_codes_and_json_keys(decided):
+def assert_reading_calls_lose_nothing(decided):
     def lost():
         observed = {line: observe_call(line) for line in READING_CALLS}
         return find_lost_facts_since("2d6cb4a", "reading decisions", observed)
 
-    decided.start()
     wait_for_phases(decided, **PHASES)
     until(lambda: not lost(), lost)  # some keys appear only once the daemon has read everything
 
 
-def test_commands_that_share_lists_and_combine_tasks_keep_their_exit_codes(decided):
+def assert_writing_calls_lose_nothing(decided):
     decided.write("spring.md", "- [ ] Tulips\n- [ ] Roses\n")
     (decided.home / "hold").unlink()
-    decided.start()
     wait_for_phases(decided, to_review=["cart"], accepted=["coupons"], landing=["vat"])
     assert find_lost_facts_since("2d6cb4a", "sharing and combining", observe_calls_in_order(WRITING_CALLS)) == []
+
+
+def test_commands_that_read_share_and_combine_tasks_keep_their_exit_codes_and_json_keys(decided):
+    decided.start()
+    assert_reading_calls_lose_nothing(decided)
+    assert_writing_calls_lose_nothing(decided)

@@ -73,24 +73,14 @@ def running(night):
     return night
 
 
-@pytest.mark.usefixtures("running")
-def test_reading_commands_keep_their_exit_codes_and_json_keys():
+def assert_reading_calls_lose_nothing():
     def lost():
         return find_lost_facts_since("b0aee30", "reading", {line: observe_call(line) for line in READING_CALLS})
 
     until(lambda: not lost(), lost)  # some keys appear only once the daemon has read everything
 
 
-def test_writing_commands_keep_their_exit_codes_and_json_keys(running):
-    claude = running.home / ".local/bin/claude"
-    draft = running.write("draft", claude.read_text().replace("test -t 0", f"{_REVIEW}test -t 0"))
-    draft.chmod(0o700)
-    draft.replace(claude)
-    running.write("tonight.md", "- Gift cards\n  - Gift wrap\n")
-    assert find_lost_facts_since("b0aee30", "writing", observe_calls_in_order(WRITING_CALLS)) == []
-
-
-def test_socket_answers_requests_of_the_first_release_with_all_their_keys(running):
+def assert_socket_answers_with_all_keys(running):
     """`test_window_protocol.py` covers each command of `tui.do`."""
     seen = defaultdict(set)
     with connection(seen) as ask:
@@ -107,8 +97,22 @@ def test_socket_answers_requests_of_the_first_release_with_all_their_keys(runnin
         until(lambda: not lost(), lost)
 
 
-def test_agent_started_in_a_worktree_still_gets_its_variables(night):
-    night.start()
-    assert (
-        find_lost_facts_since("b0aee30", "variables", {"claude": observe_agent_variables(night, "shop-wt-vat")}) == []
-    )
+def assert_agent_in_a_worktree_gets_its_variables(running):
+    variables = {"claude": observe_agent_variables(running, "shop-wt-vat")}
+    assert find_lost_facts_since("b0aee30", "variables", variables) == []
+
+
+def assert_writing_calls_lose_nothing(running):
+    claude = running.home / ".local/bin/claude"
+    draft = running.write("draft", claude.read_text().replace("test -t 0", f"{_REVIEW}test -t 0"))
+    draft.chmod(0o700)
+    draft.replace(claude)
+    running.write("tonight.md", "- Gift cards\n  - Gift wrap\n")
+    assert find_lost_facts_since("b0aee30", "writing", observe_calls_in_order(WRITING_CALLS)) == []
+
+
+def test_commands_socket_and_agents_keep_their_exit_codes_keys_and_variables(running):
+    assert_reading_calls_lose_nothing()
+    assert_socket_answers_with_all_keys(running)
+    assert_agent_in_a_worktree_gets_its_variables(running)
+    assert_writing_calls_lose_nothing(running)

@@ -71,8 +71,7 @@ def running(shop):
     return shop
 
 
-@pytest.mark.usefixtures("running")
-def test_reading_commands_keep_their_exit_codes_and_json_keys():
+def assert_reading_calls_lose_nothing():
     assert run("ssh ann@atlas.example 'sot-tui machine serve'", "shop")[0] == 0
 
     def lost():
@@ -81,9 +80,14 @@ def test_reading_commands_keep_their_exit_codes_and_json_keys():
     until(lambda: not lost(), lost)  # some keys appear only once both daemons have read everything
 
 
-@pytest.mark.usefixtures("running")
-def test_writing_commands_keep_their_exit_codes_and_json_keys():
+def assert_writing_calls_lose_nothing():
     assert find_lost_facts("b35f239", "writing", observe_calls_in_order(WRITING_CALLS)) == []
+
+
+@pytest.mark.usefixtures("running")
+def test_commands_keep_their_exit_codes_and_json_keys():
+    assert_reading_calls_lose_nothing()
+    assert_writing_calls_lose_nothing()
 
 
 @pytest.mark.usefixtures("shop")

@@ -10,6 +10,7 @@ from sot_tui.engine.mail import stalls, waking
 from tests.compat.packed_home import wait_for_agent, wait_for_phases
 from tests.compat.release import document, key_paths
 from tests.compat.release_59f187a import FAKE_PROGRAM
+from tests.compat.release_b0aee30 import git
 from tests.compat.release_d538620 import PHASES
 from tests.compat.surface import find_lost_facts_since, observe_call, observe_calls_in_order
 from tests.support.polling import until
@@ -65,7 +66,7 @@ def running(whole_day):
     return whole_day
 
 
-def test_commands_that_read_the_day_keep_their_exit_codes_and_json_keys(running):
+def assert_reading_calls_lose_nothing(running):
     def lost():
         return find_lost_facts_since("d538620", "reading the day", {line: observe_call(line) for line in READING_CALLS})
 
@@ -73,14 +74,19 @@ def test_commands_that_read_the_day_keep_their_exit_codes_and_json_keys(running)
     until(lambda: not lost(), lost)  # some keys appear only once both daemons have read everything
 
 
-@pytest.mark.usefixtures("running")
-def test_commands_that_plan_and_decide_keep_their_exit_codes():
+def assert_deciding_calls_lose_nothing():
     assert find_lost_facts_since("d538620", "planning and deciding", observe_calls_in_order(DECIDING_CALLS)) == []
 
 
-@pytest.mark.usefixtures("running")
-def test_commands_for_a_list_on_a_server_keep_their_exit_codes():
+def test_commands_that_read_plan_and_decide_keep_their_exit_codes_and_json_keys(running):
+    assert_reading_calls_lose_nothing(running)
+    assert_deciding_calls_lose_nothing()
+
+
+def test_commands_for_a_list_on_a_server_keep_their_exit_codes_and_land_the_stored_offer(running):
     assert find_lost_facts_since("d538620", "lists on a server", observe_calls_in_order(SERVER_CALLS)) == []
+    assert "ship.txt" in git(running.project, "ls-files")
+    until(lambda: not (running.home / "atlas/worktrees/shop-wt-ship").exists())
 
 
 @pytest.mark.shorten(stalls, STALL_SECS=0.2, TICK_SECS=0.2)

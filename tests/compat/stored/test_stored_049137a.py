@@ -11,9 +11,7 @@ from tests.compat.release_b0aee30 import git, read_prompts, wait_for_merges
 from tests.support.polling import until
 
 
-def test_daemon_keeps_the_stored_results_evidence_and_plans(morning):
-    started = time.time()
-    morning.start()
+def assert_results_evidence_and_plans_are_kept(morning, started):
     checks = {
         handle: wait_for_agent(morning, handle, has_result)["check"]
         for handle in (BROKEN, COUPONS, PRUNE, ROUNDING, SHIP, VAT)
@@ -36,8 +34,7 @@ def test_daemon_keeps_the_stored_results_evidence_and_plans(morning):
     assert not (morning.home / "checked").exists()
 
 
-def test_cut_off_overnight_task_continues_and_the_one_at_its_limit_waits(morning):
-    morning.start()
+def assert_cut_off_task_continues_and_the_one_at_its_limit_waits(morning):
     assert f"--resume {morning.ids['sessions']['stock-run-sh']}" in read_agent_start(morning, "shop-wt-stock-run-sh")
     assert until(lambda: read_prompts(morning, "shop-wt-stock-run-sh")) == ["continue"]
     slow = wait_for_agent(morning, SLOW, lambda agent: agent["state"] == "interrupted")
@@ -45,8 +42,14 @@ def test_cut_off_overnight_task_continues_and_the_one_at_its_limit_waits(morning
     assert len((morning.home / "heard").read_text().splitlines()) == 1
 
 
-def test_planning_a_list_again_leaves_out_the_tasks_that_the_release_planned(morning):
-    morning.start()
+def assert_accepted_mark_names_the_same_work(morning, marks):
+    """The mark holds a hash of the work, so a change in how that is computed would drop every acceptance."""
+    coupons = wait_for_agent(morning, COUPONS, lambda agent: agent["row"])
+    diff = morning.run_engine_command("read_diff", folder=coupons["work_folder"])
+    assert diff["status"]["work"] == marks[f"row:{coupons['row']}"]["accepted"]
+
+
+def assert_new_plan_leaves_out_the_tasks_that_the_release_planned(morning):
     wait_for_agent(morning, SHIP, has_result)
     morning.write("TODO.md", (morning.home / "TODO.md").read_text() + "- [ ] Refunds\n")
     lines = run("sot-tui spawn --tasks ~/TODO.md --nested details --dry-run", "shop")[1].splitlines()
@@ -55,11 +58,21 @@ def test_planning_a_list_again_leaves_out_the_tasks_that_the_release_planned(mor
     assert sum("shop/refunds" in line for line in lines) == 1
 
 
-def test_list_that_the_release_planned_is_cancelled_as_a_whole(morning):
-    morning.start()
+def assert_planned_list_is_cancelled_as_a_whole(morning):
     wait_for_fleet_field(morning, "planned")
     morning.run("despawn", "shop/audit", "--list")
     assert read_fleet_field(morning, "planned") == {}
+
+
+def test_daemon_takes_over_the_stored_morning(morning):
+    marks = json.loads((morning.home / ".local/state/sot/tui/marks.json").read_text())["marks"]
+    started = time.time()
+    morning.start()
+    assert_results_evidence_and_plans_are_kept(morning, started)
+    assert_cut_off_task_continues_and_the_one_at_its_limit_waits(morning)
+    assert_accepted_mark_names_the_same_work(morning, marks)
+    assert_new_plan_leaves_out_the_tasks_that_the_release_planned(morning)
+    assert_planned_list_is_cancelled_as_a_whole(morning)
 
 
 def test_one_undo_brings_back_both_tasks_that_the_release_landed(morning):
@@ -81,12 +94,3 @@ def test_merge_of_what_passed_in_the_release_leaves_out_unfinished_work(morning)
     changed = git(morning.project, "diff", "--name-only", "main@{1}", "main")
     assert changed == ["cart.py", "coupons.txt", "ship.txt", "test_cart.py"]
     assert "test_two" in (morning.project / "test_cart.py").read_text()
-
-
-def test_accepted_mark_stored_by_the_release_still_names_the_same_work(morning):
-    """The mark holds a hash of the work, so a change in how that is computed would drop every acceptance."""
-    marks = json.loads((morning.home / ".local/state/sot/tui/marks.json").read_text())["marks"]
-    morning.start()
-    coupons = wait_for_agent(morning, COUPONS, lambda agent: agent["row"])
-    diff = morning.run_engine_command("read_diff", folder=coupons["work_folder"])
-    assert diff["status"]["work"] == marks[f"row:{coupons['row']}"]["accepted"]

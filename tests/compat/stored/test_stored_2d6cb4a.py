@@ -16,8 +16,7 @@ def has_passed(agent):
     return agent["check"] and agent["check"]["state"] == "passed"
 
 
-def test_tasks_keep_their_ids_phases_and_results(decided):
-    decided.start()
+def assert_tasks_keep_their_ids_phases_and_results(decided):
     wait_for_phases(decided, **PHASES)
     wait_for_merges(decided, login="merged", tax="merged")
     tasks = read_tasks(decided)
@@ -30,9 +29,7 @@ def test_tasks_keep_their_ids_phases_and_results(decided):
     assert not list(decided.home.glob(".local/state/sot/tui/*.damaged-*"))
 
 
-def test_shared_list_keeps_its_time_and_the_sandboxes_of_both_agents(decided):
-    started = time.time()
-    decided.start()
+def assert_shared_list_keeps_its_time_and_both_sandboxes(decided, started):
     wait_for_fleet_field(decided, "planned")
     decided.run("despawn", "shop/audit")  # so that today's code writes the file
     (gifts,) = wait_for_fleet_field(decided, "planned").values()
@@ -44,35 +41,45 @@ def test_shared_list_keeps_its_time_and_the_sandboxes_of_both_agents(decided):
     assert CodexSandbox().is_in(other["arguments"])
 
 
-def test_next_plan_in_the_project_still_asks_for_the_sandbox(decided):
-    decided.start()
+def assert_next_plan_asks_for_the_sandbox():
     _, output = run("sot-tui spawn --task Seeds --when 'in turn' --dry-run", "shop", both=True)
     assert "Mode: sandbox" in output
 
 
-def test_check_that_was_cut_off_runs_again_without_a_new_turn(decided):
-    (decided.home / "hold").unlink()
+def test_daemon_takes_over_the_stored_decisions_and_plans(decided):
+    started = time.time()
     decided.start()
+    assert_tasks_keep_their_ids_phases_and_results(decided)
+    assert_shared_list_keeps_its_time_and_both_sandboxes(decided, started)
+    assert_next_plan_asks_for_the_sandbox()
+
+
+def assert_check_runs_again_without_a_new_turn(decided):
     wait_for_agent(decided, "shop-wt-cart-fixbox", has_passed)
     wait_for_phases(decided, to_review=["cart"])
     assert read_prompts(decided, "shop-wt-cart") == []
 
 
-def test_prompt_that_was_cut_off_is_found_in_the_log_and_not_sent_again(decided):
+def assert_prompt_is_found_in_the_log_and_not_sent_again(decided, file, prompt):
     """Only the time of the attempt tells this prompt from an earlier one with the same text."""
-    file = decided.home / ".local/state/sot/tui/prompts.json"
-    (queue,) = json.loads(file.read_text())["queues"].values()
-    (prompt,) = queue["prompts"]
-    decided.start()
     until(lambda: prompt["id"] in json.loads(file.read_text())["delivered"], file.read_text)
     assert prompt["text"] not in read_prompts(decided, "shop-wt-ship")
 
 
-def test_task_that_was_cut_off_while_it_read_its_mail_is_to_review_again(decided):
-    (decided.home / "hold").unlink()
-    decided.start()
+def assert_task_that_was_reading_its_mail_is_to_review_again(decided):
     wait_for_agent(decided, "shop-wt-stock-fixbox", has_passed)
     wait_for_phases(decided, to_review=["stock"])
+
+
+def test_prompt_check_and_turn_that_were_cut_off_go_on(decided):
+    file = decided.home / ".local/state/sot/tui/prompts.json"
+    (queue,) = json.loads(file.read_text())["queues"].values()
+    (prompt,) = queue["prompts"]
+    (decided.home / "hold").unlink()
+    decided.start()
+    assert_check_runs_again_without_a_new_turn(decided)
+    assert_prompt_is_found_in_the_log_and_not_sent_again(decided, file, prompt)
+    assert_task_that_was_reading_its_mail_is_to_review_again(decided)
 
 
 def test_tasks_of_the_combined_pull_request_are_cleaned_up_once_it_is_merged(decided):

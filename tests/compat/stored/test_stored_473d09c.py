@@ -13,9 +13,7 @@ from tests.planned.night import find_trial_warning
 from tests.support.polling import until
 
 
-def test_tasks_keep_their_ids_phases_and_allowed_check(tried):
-    tried.start()
-    wait_for_phases(tried, **PHASES)
+def assert_tasks_keep_their_ids_and_allowed_check(tried):
     tasks = read_tasks(tried)
     assert {name: tasks[name]["task_id"] for name in tried.ids["tasks"]} == tried.ids["tasks"]
     gifts = wait_for_fleet_field(tried, "planned")[tried.ids["tasks"]["gifts"]]
@@ -24,12 +22,17 @@ def test_tasks_keep_their_ids_phases_and_allowed_check(tried):
     assert not list(tried.home.glob(".local/state/sot/tui/*.damaged-*"))
 
 
-def test_accepted_and_moved_work_lands_without_the_rejected_work(tried):
-    tried.start()
-    wait_for_phases(tried, **PHASES)
+def assert_accepted_and_moved_work_lands_without_the_rejected_work(tried):
     tried.run("merge", "@shop/coupons", "@shop/footer", "--squash", "--yes")
     assert git(tried.project, "ls-files") == ["check", "coupons.txt", "footer.txt"]
     assert "Coupons" in git(tried.project, "log", "--format=%s")
+
+
+def test_tasks_are_kept_and_only_the_accepted_ones_land(tried):
+    tried.start()
+    wait_for_phases(tried, **PHASES)
+    assert_tasks_keep_their_ids_and_allowed_check(tried)
+    assert_accepted_and_moved_work_lands_without_the_rejected_work(tried)
 
 
 def test_acceptance_holds_only_for_the_stored_tree(tried):

@@ -17,9 +17,7 @@ def read_attachment(prompt):
     return Path(re.search(r"/[^\s\"']+\.(png|csv)", prompt)[0]).read_bytes()
 
 
-def test_daemon_keeps_the_stored_settings_results_findings_and_plans(night):
-    started = time.time()
-    night.start()
+def assert_settings_results_findings_and_plans_are_kept(night, started):
     project = night.run_engine_command("read_project_settings", folder=str(night.project))["question"]
     recipe = {"copy": ".env", "setup": "touch installed", "check": "sh check"}
     assert project["current"].items() >= (recipe | {"teardown": 'echo "${PWD##*/}" >> ~/torn-down'}).items()
@@ -64,6 +62,26 @@ def test_daemon_keeps_the_stored_settings_results_findings_and_plans(night):
     assert (night.home / "heard").read_text() == ""
 
 
+def assert_right_agents_resume_after_a_finished_and_a_cut_off_hand_over(night):
+    assert f"resume {night.ids['sessions'][EXPIRY]}" in read_agent_start(night, "shop-wt-let-expire-run")
+    tax = wait_for_agent(night, TAX, lambda agent: agent["agent"] == "codex" and agent["queue"]["count"])
+    (prompt,) = wait_for_fleet_field(night, "queues")[f"row:{tax['row']}"]["prompts"]
+    (notes,) = night.home.glob(f".local/state/sot/workspaces/{tax['row']}/hand-over/*.md")
+    assert (prompt["text"].startswith("Take over"), "FAILED damson" in notes.read_text()) == (True, True)
+
+    read_agent_start(night, "shop-wt-tax-run-echo")
+    AgentInRow(night, tax["row"]).type("\x04")  # the successor ends before it has taken its prompt
+    resume = f"--resume {night.ids['first_sessions']['tax']}"
+    until(lambda: resume in read_agent_start(night, "shop-wt-tax-run-echo"))
+
+
+def test_daemon_takes_over_the_stored_night(night):
+    started = time.time()
+    night.start()
+    assert_settings_results_findings_and_plans_are_kept(night, started)
+    assert_right_agents_resume_after_a_finished_and_a_cut_off_hand_over(night)
+
+
 def test_overnight_merges_land_once_and_what_waited_for_them_follows(night):
     night.write(".config/sot/tui.toml", "max_working = 9\n")
     (night.home / "hold").unlink()
@@ -94,20 +112,6 @@ def test_overnight_merges_land_once_and_what_waited_for_them_follows(night):
     assert night.run_engine_command("reschedule_prompt", id=timed["id"])["good"]
     (prompt,) = until(lambda: read_prompts(night, "shop-wt-coupons-run-echo")[1:])
     assert ("use the new prices" in prompt, read_attachment(prompt)) == (True, b"quince 3\n")
-
-
-def test_right_agents_resume_after_one_finished_and_one_cut_off_hand_over(night):
-    night.start()
-    assert f"resume {night.ids['sessions'][EXPIRY]}" in read_agent_start(night, "shop-wt-let-expire-run")
-    tax = wait_for_agent(night, TAX, lambda agent: agent["agent"] == "codex" and agent["queue"]["count"])
-    (prompt,) = wait_for_fleet_field(night, "queues")[f"row:{tax['row']}"]["prompts"]
-    (notes,) = night.home.glob(f".local/state/sot/workspaces/{tax['row']}/hand-over/*.md")
-    assert (prompt["text"].startswith("Take over"), "FAILED damson" in notes.read_text()) == (True, True)
-
-    read_agent_start(night, "shop-wt-tax-run-echo")
-    AgentInRow(night, tax["row"]).type("\x04")  # the successor ends before it has taken its prompt
-    resume = f"--resume {night.ids['first_sessions']['tax']}"
-    until(lambda: resume in read_agent_start(night, "shop-wt-tax-run-echo"))
 
 
 def test_merge_that_the_release_landed_can_be_undone(night):

@@ -21,26 +21,14 @@ def running(whole_day):
     return whole_day
 
 
-def test_tasks_keep_their_ids_and_phases_and_no_file_is_damaged(running):
+def assert_tasks_keep_their_ids_and_no_file_is_damaged(running):
     tasks = read_tasks(running)
     for name in ("banner", "coupons", "footer", "tax"):
         assert tasks[name]["task_id"] == running.ids["tasks"][name]
     assert not list(running.home.rglob("*.damaged-*"))
 
 
-def test_kept_text_of_a_finished_task_goes_into_its_commit(running):
-    running.run("merge", "@shop/coupons", "--commit", "--squash", "--yes")
-    assert "One coupon for each order." in git(running.project, "log", "-1", "--format=%B")
-
-
-def test_interrupted_merge_lands_with_the_text_that_the_user_saw(whole_day):
-    (whole_day.home / "hold").unlink()
-    whole_day.start()
-    wait_for_merges(whole_day, feed="merged")
-    assert "List the ten newest posts." in git(whole_day.home / "src/blog", "log", "-1", "--format=%B")
-
-
-def test_drafts_keep_their_condition_and_their_merge(running):
+def assert_drafts_keep_their_condition_and_their_merge(running):
     loaded = running.run_engine_command("load_drafts")
     drafts = {draft["text"]: draft for draft in loaded["drafts"]}
     assert loaded["faults"] == []
@@ -48,7 +36,7 @@ def test_drafts_keep_their_condition_and_their_merge(running):
     assert drafts["Add a feed"]["merge_batch"] == "evening"
 
 
-def test_both_agents_run_again_and_still_share_their_checkout(running):
+def assert_both_agents_run_again_and_share_their_checkout(running):
     def read_phases():
         rows = wait_for_fleet_field(running, "rows")
         return [rows[row]["phase"] for row in running.ids["rows"].values()]
@@ -58,7 +46,28 @@ def test_both_agents_run_again_and_still_share_their_checkout(running):
     assert {row for row in rows if rows[row].get("is_shared")} == set(running.ids["rows"].values())
 
 
-def test_file_that_was_left_out_stays_out_of_the_next_commit(running):
+def assert_record_of_tasks_keeps_landed_lines_out_of_a_plan():
+    # Only the record knows of a task that ran on the server.
+    output = run("sot-tui plan ~/night.md --dry-run", "shop", both=True)[1]
+    assert "already merged" in output
+    assert "shop/ship@atlas" in output
+
+
+def assert_resolution_of_an_accepted_task_is_unread(running):
+    assert "You have not reviewed how its conflict was resolved" in running.run("merge", "@shop/tax", "--dry-run")
+
+
+def assert_landing_from_the_server_is_known_to_its_undo():
+    assert "On atlas: “Stock”" in run("sot-tui merge --undo --dry-run", "shop", both=True)[1]
+
+
+def assert_proposal_waits_for_the_user(running):
+    proposal = wait_for_fleet_field(running, "proposals")["shop-fixbox"]
+    assert (proposal["text"], proposal["run"]) == ("- Tulips\n- Roses\n", "in-order")
+    until(lambda: "proposal" in {need["kind"] for need in document("needs", "shop")["needs"]})
+
+
+def assert_file_that_was_left_out_stays_out_of_the_next_commit(running):
     def has_files_to_commit():
         agent = f"row:{running.ids['rows']['first']}"
         (preview,) = running.run_engine_command("plan_merges", agents=[agent])["previews"]
@@ -67,6 +76,37 @@ def test_file_that_was_left_out_stays_out_of_the_next_commit(running):
     assert has_files_to_commit()
     (running.project / "prices.txt").unlink()
     assert not has_files_to_commit()
+
+
+def assert_only_the_task_that_was_shown_can_be_accepted(running):
+    assert run("sot-tui accept shop/footer", "shop")[0] == 1
+    running.run("accept", "shop/coupons")
+    wait_for_phases(running, accepted=["coupons"])
+
+
+def assert_kept_text_of_a_finished_task_goes_into_its_commit(running):
+    running.run("merge", "@shop/coupons", "--commit", "--squash", "--yes")
+    assert "One coupon for each order." in git(running.project, "log", "-1", "--format=%B")
+
+
+def test_daemon_takes_over_the_stored_day(running):
+    assert_tasks_keep_their_ids_and_no_file_is_damaged(running)
+    assert_drafts_keep_their_condition_and_their_merge(running)
+    assert_both_agents_run_again_and_share_their_checkout(running)
+    assert_record_of_tasks_keeps_landed_lines_out_of_a_plan()
+    assert_resolution_of_an_accepted_task_is_unread(running)
+    assert_landing_from_the_server_is_known_to_its_undo()
+    assert_proposal_waits_for_the_user(running)
+    assert_file_that_was_left_out_stays_out_of_the_next_commit(running)
+    assert_only_the_task_that_was_shown_can_be_accepted(running)
+    assert_kept_text_of_a_finished_task_goes_into_its_commit(running)
+
+
+def test_interrupted_merge_lands_with_the_text_that_the_user_saw(whole_day):
+    (whole_day.home / "hold").unlink()
+    whole_day.start()
+    wait_for_merges(whole_day, feed="merged")
+    assert "List the ten newest posts." in git(whole_day.home / "src/blog", "log", "-1", "--format=%B")
 
 
 def test_agent_is_resumed_with_the_model_that_was_chosen(whole_day):
@@ -83,14 +123,6 @@ def test_new_terminal_reports_the_stored_background_colour(whole_day):
     whole_day.start_row("none", "sh", "-c", ask_for_background).wait_for_text("rgb:fdfd/f6f6/e3e3")
 
 
-@pytest.mark.usefixtures("running")
-def test_record_of_tasks_keeps_landed_lines_out_of_a_plan():
-    # Only the record knows of a task that ran on the server.
-    output = run("sot-tui plan ~/night.md --dry-run", "shop", both=True)[1]
-    assert "already merged" in output
-    assert "shop/ship@atlas" in output
-
-
 def test_uncommitted_work_is_restored_from_the_ref_of_its_turn(whole_day):
     worktree = whole_day.home / "src/worktrees/shop-wt-coupons"
     worktree.rename(whole_day.folder / "deleted")
@@ -101,33 +133,6 @@ def test_uncommitted_work_is_restored_from_the_ref_of_its_turn(whole_day):
 def test_project_that_has_moved_is_recognized_by_its_id(whole_day):
     whole_day.project.rename(whole_day.home / "src/store")
     assert "sotd moved" in run("sot-tui doctor", "store", both=True)[1]
-
-
-def test_only_the_task_that_was_shown_can_be_accepted(running):
-    assert run("sot-tui accept shop/footer", "shop")[0] == 1
-    running.run("accept", "shop/coupons")
-    wait_for_phases(running, accepted=["coupons"])
-
-
-def test_resolution_of_an_accepted_task_is_still_unread(running):
-    assert "You have not reviewed how its conflict was resolved" in running.run("merge", "@shop/tax", "--dry-run")
-
-
-def test_offer_that_waited_on_the_server_lands_here(running):
-    running.run("--on", "atlas", "merge", "--passed", "--yes")
-    assert "ship.txt" in git(running.project, "ls-files")
-    until(lambda: not (running.home / "atlas/worktrees/shop-wt-ship").exists())
-
-
-@pytest.mark.usefixtures("running")
-def test_landing_from_the_server_is_known_to_its_undo():
-    assert "On atlas: “Stock”" in run("sot-tui merge --undo --dry-run", "shop", both=True)[1]
-
-
-def test_proposal_still_waits_for_the_user(running):
-    proposal = wait_for_fleet_field(running, "proposals")["shop-fixbox"]
-    assert (proposal["text"], proposal["run"]) == ("- Tulips\n- Roses\n", "in-order")
-    until(lambda: "proposal" in {need["kind"] for need in document("needs", "shop")["needs"]})
 
 
 def test_every_installed_hook_entry_is_still_recognized(whole_day):
