@@ -101,6 +101,16 @@ def test_offer_for_a_merged_and_deleted_branch_lands_where_the_user_says(server,
     assert get_tip(server, into) == new
 
 
+def test_offer_for_a_renamed_branch_lands_on_its_new_name(server):
+    old = get_tip(server, "feature")
+    new = server.commit_on(old, "Tax")
+    server.offer("feature", old, new)
+    git(server.project, "branch", "-m", "feature", "rates")
+    assert not server.fetch().describe().blocker
+    server.fetch().land(new)
+    assert get_tip(server, "rates") == new
+
+
 @pytest.mark.guard
 def test_offer_for_a_deleted_unmerged_branch_cannot_move_main(server):
     old = get_tip(server, "feature")

@@ -17,7 +17,7 @@ from tests.compat.release import install
 from tests.planned.night import git
 from tests.support.second_machine import SYSTEM_PATH
 
-pytestmark = [pytest.mark.slow, pytest.mark.guard, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 
 STRICT = ProjectRecipe(".env", "echo unlicensed > installed", "! ls | grep -qxF -e forbidden -f installed -f .env")
 """Its check refuses a file whose name it has itself, or that the set-up or the copied file lists."""
@@ -78,6 +78,7 @@ def run_in_terminal(pair, *questions, words=("plan", "TODO.md")):
         return shown + shell.read()
 
 
+@pytest.mark.stress
 def test_local_plan_refuses_each_offence(guarded):
     assert "differs" not in guarded.run("plan", "TODO.md", "--yes")
     guarded.night.wait_for(**REFUSED_BY_CHECK)
@@ -85,6 +86,7 @@ def test_local_plan_refuses_each_offence(guarded):
     assert guarded.list_files() == set()
 
 
+@pytest.mark.guard
 def test_sent_plan_warns_of_each_weaker_guard_and_again_before_the_landing(guarded):
     (guarded.atlas.home / ".claude").mkdir(exist_ok=True)
     unchecked = {"permissions": {"defaultMode": "bypassPermissions"}}
@@ -104,6 +106,7 @@ def test_sent_plan_warns_of_each_weaker_guard_and_again_before_the_landing(guard
     assert guarded.list_files() == set(OFFENCES)
 
 
+@pytest.mark.guard
 def test_sent_plan_refuses_each_offence_once_the_user_has_agreed_to_equal_guards(guarded):
     install_hook(guarded.copy)
     shown = run_in_terminal(guarded, "Also send .env to atlas?", "Use these settings on atlas?", "Go ahead?")
@@ -114,6 +117,7 @@ def test_sent_plan_refuses_each_offence_once_the_user_has_agreed_to_equal_guards
     assert guarded.list_files() == set()
 
 
+@pytest.mark.guard
 def test_declined_secret_is_not_offered_again_but_a_new_one_is(pair):
     pair.send_project()
     assert pair.ask("send_secrets", secrets={})["good"]
@@ -123,6 +127,7 @@ def test_declined_secret_is_not_offered_again_but_a_new_one_is(pair):
     assert not pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
 
 
+@pytest.mark.guard
 def test_secrets_that_were_offered_by_release_0_7_are_not_offered_again(pair):
     pair.send_project()
     (file,) = pair.night.machine.folder.rglob("servers.json")
@@ -135,6 +140,7 @@ def test_secrets_that_were_offered_by_release_0_7_are_not_offered_again(pair):
     assert pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
 
 
+@pytest.mark.guard
 def test_unapproved_check_that_only_the_server_has_is_still_warned_of(pair):
     git(pair.project, "config", "--unset", "sot-tui.check")
     assert pair.ask("send_project", folder="~/shop")["good"]
@@ -145,13 +151,7 @@ def test_unapproved_check_that_only_the_server_has_is_still_warned_of(pair):
     assert plan.count("not approved") == 2  # and the set-up, once
 
 
-def test_landing_says_that_the_check_has_changed_since_the_offer(pair):
-    pair.finish_night("one")
-    pair.offer()
-    git(pair.project, "config", "sot-tui.check", "make stricter")
-    assert "and yours is `make stricter`" in str(pair.ask("fetch_offer")["arrival"]["facts"])
-
-
+@pytest.mark.guard
 def test_merge_offers_to_approve_a_check_that_has_changed_since_the_evening(pair):
     pair.write_list("one")
     run_in_terminal(pair, "Go ahead?", "Also send .env to atlas?", "Use these settings on atlas?")
@@ -163,6 +163,7 @@ def test_merge_offers_to_approve_a_check_that_has_changed_since_the_evening(pair
     assert pair.list_files() == set()
 
 
+@pytest.mark.guard
 def test_work_for_two_branches_lands_one_branch_at_a_time(pair):
     pair.finish_night("one")
     git(pair.project, "switch", "-qc", "feature")
@@ -173,6 +174,7 @@ def test_work_for_two_branches_lands_one_branch_at_a_time(pair):
     assert pair.list_files("feature") == {"two"}
 
 
+@pytest.mark.guard
 @pytest.mark.parametrize(
     ("script", "check", "is_warned_of"),
     [
@@ -189,6 +191,7 @@ def test_hook_is_not_warned_of_if_the_check_runs_it(tmp_path, script, check, is_
     assert bool(list(compare_projects(read_own_guards(str(tmp_path)), in_copy, "atlas"))) is is_warned_of
 
 
+@pytest.mark.guard
 def test_project_that_was_never_set_up_is_asked_about_once_for_both_machines(pair):
     git(pair.project, "config", "--remove-section", "sot-tui")
     pair.commit("Makefile", "test:\n\ttest -e .env\n")
@@ -201,6 +204,7 @@ def test_project_that_was_never_set_up_is_asked_about_once_for_both_machines(pai
     assert git(pair.project, "config", "sot-tui.check") == git(pair.copy, "config", "sot-tui.check") == "make test\n"
 
 
+@pytest.mark.guard
 def test_server_of_release_0_7_takes_the_list_and_its_guards_are_called_unknown(pair, tmp_path):
     (daemon,) = pair.atlas.started_daemons
     daemon.terminate()

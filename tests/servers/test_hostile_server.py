@@ -105,6 +105,7 @@ def test_shell_shows_the_diff_and_asks_again_and_undoes_only_the_servers_landing
     assert pair.list_files() == {"one"}
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_dialog_shows_the_diff_and_names_the_way_around_an_unsafe_checkout(pair, window):
     pair.finish_night("one")

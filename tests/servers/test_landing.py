@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from tests.planned.night import git
+from tests.planned.night import CHECK, git
 from tests.servers.two_machines import CUTS
 
 pytestmark = pytest.mark.slow
@@ -15,11 +15,15 @@ def count_commits_with(pair, name, branch="main"):
     return len(git(pair.project, "log", "--format=%H", "--no-merges", branch, "--", name).split())
 
 
-def test_two_nights_land_here_and_a_landing_can_be_undone(pair):
+def test_two_nights_land_here_without_an_amended_commit_and_a_landing_can_be_undone(pair):
+    pair.commit("keys")
     pair.finish_night("one", "two")
+    git(pair.project, "mv", "keys", "rates")
+    git(pair.project, "commit", "--amend", "--no-edit")
     pair.commit("between")
     assert "Landed 2 tasks from atlas on main" in pair.merge("--passed")
-    assert pair.list_files() == {"one", "two", "between"}
+    assert pair.list_files() == {"one", "two", "rates", "between"}
+    assert count_commits_with(pair, "keys") == 0
     assert (pair.project / "one").exists()
     assert set(git(pair.project, "log", "--format=%ae %ce").split()) == {"test@example.org"}
     assert (pair.list_worktrees(), pair.get_tip(at=pair.copy)) == ([], pair.get_tip())
@@ -43,16 +47,6 @@ def test_two_nights_land_here_and_a_landing_can_be_undone(pair):
     assert "already started as shop/touch-three@atlas" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
 
 
-def test_commit_that_was_amended_here_does_not_return_with_a_task_from_the_server(pair):
-    pair.commit("keys")
-    pair.finish_night("one")
-    git(pair.project, "mv", "keys", "rates")
-    git(pair.project, "commit", "--amend", "--no-edit")
-    assert "Landed 1 task from atlas on main" in pair.merge("--passed")
-    assert pair.list_files() == {"one", "rates"}
-    assert count_commits_with(pair, "keys") == 0
-
-
 @pytest.mark.guard
 def test_offer_moves_and_removes_nothing_until_it_is_fetched(pair):
     pair.finish_night("one")
@@ -62,6 +56,10 @@ def test_offer_moves_and_removes_nothing_until_it_is_fetched(pair):
     arrival = pair.ask("fetch_offer")["arrival"]
     assert dict(arrival["facts"])["Files"] == "one"
     assert (pair.get_tip(), pair.get_tip(at=pair.copy), pair.list_worktrees()) == (start, start, ["touch-one"])
+
+    git(pair.project, "config", "sot-tui.check", "make stricter")
+    assert "and yours is `make stricter`" in str(pair.ask("fetch_offer")["arrival"]["facts"])
+    git(pair.project, "config", "sot-tui.check", CHECK)
 
     pair.commit("meanwhile")
     assert "main has moved meanwhile" in pair.ask("land_offer", commit=arrival["commit"])["sentence"]
@@ -89,6 +87,7 @@ def test_landing_runs_no_hook_and_overwrites_no_file_here(pair):
     assert not ran.exists(), ran.read_text()
 
 
+@pytest.mark.stress
 def test_work_lands_on_a_new_branch_here(pair):
     pair.finish_night("one")
     pair.merge("--passed", "--into", "tonight")
@@ -99,17 +98,20 @@ def test_work_lands_on_a_new_branch_here(pair):
 
 
 @pytest.mark.guard
-@pytest.mark.parametrize("how", ["withdrawn", "rejected"])
-def test_offer_that_the_user_takes_back_does_not_land(pair, how):
+def test_offer_that_the_user_withdraws_or_rejects_does_not_land(pair):
+    def assert_nothing_can_land():
+        assert pair.ask("fetch_offer")["fault"]
+        assert (pair.list_files(), pair.list_worktrees()) == (set(), ["touch-one"])
+
     pair.finish_night("one")
     pair.offer()
-    if how == "withdrawn":
-        assert "Withdrew" in pair.merge("--undo")
-    else:
-        key = pair.atlas.ask("tui.agent", name="shop/touch-one")["key"]
-        assert pair.atlas.run_engine_command("reject_task", agent=key)["good"]
-    assert pair.ask("fetch_offer")["fault"]
-    assert (pair.list_files(), pair.list_worktrees()) == (set(), ["touch-one"])
+    assert "Withdrew" in pair.merge("--undo")
+    assert_nothing_can_land()
+
+    assert "Ready for box to fetch" in pair.offer()
+    key = pair.atlas.ask("tui.agent", name="shop/touch-one")["key"]
+    assert pair.atlas.run_engine_command("reject_task", agent=key)["good"]
+    assert_nothing_can_land()
 
 
 @pytest.mark.guard
@@ -137,12 +139,13 @@ def assert_lands_once_after_cut(pair, name):
     assert "already merged" in pair.run("spawn", "--tasks", "TODO.md", "--dry-run", code=2)
 
 
-@pytest.mark.guard
 @pytest.mark.parametrize(
     ("step", "side", "containing", "has_landed"),
     [
-        pytest.param(1, "reply", "merge --passed", False, id="offered there, and not yet fetched"),
-        pytest.param(3, "request", "receive_branch", True, id="landed here, and not yet told"),
+        pytest.param(
+            1, "reply", "merge --passed", False, id="offered there, and not yet fetched", marks=pytest.mark.stress
+        ),
+        pytest.param(3, "request", "receive_branch", True, id="landed here, and not yet told", marks=pytest.mark.guard),
     ],
 )
 def test_work_lands_once_if_the_link_is_cut_while_only_one_machine_has_it(pair, step, side, containing, has_landed):

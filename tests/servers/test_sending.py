@@ -211,10 +211,13 @@ def assert_is_planned_once_after_cut(pair):
     assert list(pair.atlas.home.glob(f"{name}*")) == [pair.atlas.home / name]
 
 
-@pytest.mark.guard
 @pytest.mark.parametrize(
     ("step", "side", "containing"),
-    [(1, "reply", "create_copy"), (1, "request", "receive-pack"), (2, "reply", "plan_tasks")],
+    [
+        pytest.param(1, "reply", "create_copy", marks=pytest.mark.stress),
+        pytest.param(1, "request", "receive-pack", marks=pytest.mark.stress),
+        pytest.param(2, "reply", "plan_tasks", marks=pytest.mark.guard),
+    ],
 )
 def test_list_is_planned_once_if_the_link_is_cut_at_a_change(pair, step, side, containing):
     pair.write_list("one", "two")

@@ -8,6 +8,7 @@ from tests.servers.test_project_kinds import GREETING
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.stress
 @pytest.mark.needs("git-lfs")
 def test_night_of_an_lfs_project_lands_from_a_server_that_greets(pair):
     (pair.atlas.home / ".gitconfig").write_text('[filter "lfs"]\nprocess = git-lfs filter-process\nrequired = true\n')

@@ -49,6 +49,7 @@ def test_work_of_a_deleted_branch_lands_without_it_on_main_and_with_it_on_a_new_
     assert (pair.list_files("tonight"), pair.list_worktrees()) == ({"draft"}, ["touch-one", "touch-two"])
 
 
+@pytest.mark.stress
 def test_work_follows_a_renamed_branch_and_then_its_squash(pair):
     run_night_on_feature(pair, "one", "two")
     git(pair.project, "branch", "-m", "feature", "rates")
@@ -63,6 +64,7 @@ def test_work_follows_a_renamed_branch_and_then_its_squash(pair):
     assert "Add draft" not in git(pair.project, "log", "main")
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_dashboard_offers_the_branches_here_in_place_of_a_deleted_one(pair, window):
     run_night_on_feature(pair, "one", "two")
@@ -147,6 +149,7 @@ def test_copy_without_a_record_is_used_only_with_consent_and_a_moved_project_is_
     assert pair.list_files() == {"one"}
 
 
+@pytest.mark.stress
 def test_plan_notices_a_lost_copy_and_a_moved_project_by_itself(pair):
     pair.finish_night("one")
     pair.offer()
