@@ -26,10 +26,15 @@ def list_examples_of(verb):
     return list_examples(usage.load_subcommand_help(verb))
 
 
-def test_short_help_has_twelve_commands_and_its_examples_work(night, person):
+def test_short_help_has_twelve_commands(person):
     overview = person.run("sot-tui --help")
     listed = re.findall(r"(?m)^  ([a-z-]+)  ", overview)
     assert " ".join(listed) == "setup spawn plan list needs answer prompt show accept reject merge despawn"
+
+
+@pytest.mark.stress
+def test_examples_of_the_short_help_work(night, person):
+    overview = person.run("sot-tui --help")
     (night.project / "tasks.md").write_text("- touch one\n- touch two\n")
     dashboard, *examples = list_examples(overview)
     assert (dashboard, len(examples)) == ("sot-tui", 2)
@@ -44,6 +49,7 @@ def test_example_that_needs_no_agent_works_in_a_fresh_home(person, example):
     person.run(example)
 
 
+@pytest.mark.stress
 def test_examples_of_deciding_work_on_the_tasks_that_they_name(night, person):
     night.machine.start()
     night.plan("tax", "touch tax")

@@ -88,6 +88,7 @@ def test_proposal_runs_nothing_until_the_user_agrees_and_its_outcome_survives_a_
     assert "All done." in proposer.run("sot-tui show shop/touch-good")
 
 
+@pytest.mark.stress
 def test_list_is_at_rest_when_a_failure_holds_its_followers(night, person, proposer):
     proposer.propose("- touch broken\n- touch second\n- touch third\n", "--run in-order")
     person.run("sot-tui plan @shop")
@@ -133,7 +134,7 @@ def test_proposed_agent_that_is_guarded_less_is_warned_of_in_the_plan_and_before
     assert "It ran without your usual sandbox" in person.run("sot-tui merge shop/touch-good --commit --dry-run")
 
 
-def test_agent_cannot_approve_or_choose_what_is_the_users(night, proposer):
+def test_agent_cannot_decide_for_the_user_and_its_proposal_ends_with_it(night, person, proposer):
     night.machine.write("list.md", LIST)
     choices = ("--yes", "--mode sandbox", "--tries 9", "--time-limit none", "--commands", "-- --model x", "/tmp")
     proposer.assert_only_a_person_may(*(f"plan ~/list.md {options}" for options in choices))
@@ -144,6 +145,9 @@ def test_agent_cannot_approve_or_choose_what_is_the_users(night, proposer):
     assert [proposal.is_open for proposal in list_proposals()] == [True]
     assert night.states() == {}
 
+    person.run("sot-tui despawn shop")
+    until(lambda: not list_proposals())
+
 
 def test_planned_task_cannot_propose(night):
     night.machine.start()
@@ -152,12 +156,6 @@ def test_planned_task_cannot_propose(night):
     night.wait_for(eager="passed")
     assert "a planned task cannot propose" in (night.tree("eager") / "refusal").read_text()
     assert not list_proposals()
-
-
-def test_proposal_ends_with_its_agent(person, proposer):
-    proposer.propose()
-    person.run("sot-tui despawn shop")
-    until(lambda: not list_proposals())
 
 
 def test_proposal_from_another_terminal_ends_when_its_session_leaves(night, person):
@@ -187,6 +185,7 @@ def test_enter_opens_the_plan_which_starts_only_once_all_its_text_was_shown(nigh
     night.wait_for(**{"touch-good": "passed", "touch-fine": "passed"})
 
 
+@pytest.mark.stress
 def test_dashboard_leaves_a_proposal_open_or_declines_it(proposer, open_dashboard):
     proposer.propose()
     window = open_dashboard(120, 40)

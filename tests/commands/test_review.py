@@ -39,11 +39,23 @@ def test_list_lands_without_its_rejected_task(night, person):
     assert (night.tree("touch-bad") / "bad").exists()
 
 
+def assert_agent_reads_the_task_but_does_not_see_it_for_the_user(person):
+    page = person.run("sot-tui show tax", CLAUDECODE="1")
+    assert "All done." in page
+    assert "+19" not in page
+    assert "you have not seen its work" in person.fail("sot-tui accept tax")
+
+
 @pytest.mark.usefixtures("finished")
-def test_only_the_files_that_were_shown_can_be_accepted(night, person):
+def test_only_the_user_can_accept_and_only_the_files_that_were_shown(night, person):
     assert get_phase(night, "tax") == "to_review"  # JSON has no diff
     assert "you have not seen its work" in person.fail("sot-tui accept tax")
+    assert_agent_reads_the_task_but_does_not_see_it_for_the_user(person)
     assert "+19" in person.run("sot-tui show tax")
+    for verb in ("accept", "reject"):
+        assert "only a person may do this" in person.fail(f"sot-tui {verb} tax", CLAUDECODE="1")
+    assert get_phase(night, "tax") == "to_review"
+
     (night.tree("tax") / "tax").write_text("\x1b[2J0\n")
     assert "its files have changed since you saw them" in person.fail("sot-tui accept tax")
     page = person.run("sot-tui show tax")
@@ -56,8 +68,7 @@ def test_only_the_files_that_were_shown_can_be_accepted(night, person):
     assert get_phase(night, "tax") != "accepted"
 
 
-@pytest.mark.usefixtures("finished")
-def test_page_does_not_pass_edited_files_and_accept_names_a_failure(night, person):
+def assert_page_does_not_pass_edited_files_and_accept_names_a_failure(night, person):
     (night.tree("tax") / "broken").touch()
     assert "passed" not in person.run("sot-tui show tax")
     night.wait_for(tax="failed")
@@ -65,20 +76,7 @@ def test_page_does_not_pass_edited_files_and_accept_names_a_failure(night, perso
     assert "although it failed its check" in person.run("sot-tui accept tax")
 
 
-@pytest.mark.usefixtures("finished")
-def test_agent_reads_a_task_but_neither_decides_nor_sees_it_for_the_user(night, person):
-    page = person.run("sot-tui show tax", CLAUDECODE="1")
-    assert "All done." in page
-    assert "+19" not in page
-    assert "you have not seen its work" in person.fail("sot-tui accept tax")
-    person.run("sot-tui show tax")
-    for verb in ("accept", "reject"):
-        assert "only a person may do this" in person.fail(f"sot-tui {verb} tax", CLAUDECODE="1")
-    assert get_phase(night, "tax") == "to_review"
-
-
-@pytest.mark.usefixtures("finished")
-def test_long_page_goes_to_the_pager_or_else_to_the_terminal(night, person):
+def assert_long_page_goes_to_the_pager_or_else_to_the_terminal(night, person):
     (night.tree("tax") / "tax").write_text("rate\n" * 60)
     paged = night.machine.home / "paged"
     assert "+rate" not in person.run("sot-tui show tax", PAGER=f"cat > {paged}")
@@ -86,14 +84,20 @@ def test_long_page_goes_to_the_pager_or_else_to_the_terminal(night, person):
     assert person.run("sot-tui show tax", PAGER="no-such-pager").count("+rate") == 60
 
 
-@pytest.mark.usefixtures("finished")
-def test_short_name_is_completed_and_despawn_gives_the_full_one(night, person):
+def assert_short_name_is_completed_and_despawn_gives_the_full_one(night, person):
     for verb in ("show", "accept", "merge"):
         assert "shop/tax\n" in night.machine.run("completion", "--", "sot-tui", verb, "sh")
     assert night.machine.run("completion", "--", "sot-tui", "show", "ta") == "tax\n"
     assert ":folders" not in night.machine.run("completion", "--", "sot-tui", "plan", "ta")
     assert "sot-tui despawn shop/tax" in person.fail("sot-tui despawn tax")
     person.run("sot-tui despawn shop/tax")
+
+
+@pytest.mark.usefixtures("finished")
+def test_task_is_accepted_despite_a_failure_then_paged_and_removed(night, person):
+    assert_page_does_not_pass_edited_files_and_accept_names_a_failure(night, person)
+    assert_long_page_goes_to_the_pager_or_else_to_the_terminal(night, person)
+    assert_short_name_is_completed_and_despawn_gives_the_full_one(night, person)
 
 
 def test_piped_show_prints_only_an_agents_last_answer(night, person):

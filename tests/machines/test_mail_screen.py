@@ -66,6 +66,7 @@ async def test_first_answer_joins_the_selected_conversation_which_outlasts_an_ou
         await opened.until(lambda: "not connected" not in opened.screen_text(), "no warning")
 
 
+@pytest.mark.stress
 async def test_message_to_an_agent_that_has_left_is_traced_to_its_machine(comm_home, far):
     deliver(comm_home, "gone", "web", {"ping": 1})
     deliver(far, "web", "gone", {"pong": 2})
@@ -220,6 +221,7 @@ async def test_paging_in_either_direction_gives_each_message_of_both_halves_one_
                 assert [text for text in texts if text.startswith(side)] == [f"{side} {n}" for n in range(len(times))]
 
 
+@pytest.mark.stress
 async def test_long_conversation_in_two_halves_opens_at_the_first_new_message(comm_home, far):
     deliver(far, "web", ME_THERE, {f"report {number}.": 2 * number + 200 for number in range(100)})
     deliver(comm_home, ME_THERE, "web", {f"order {number}.": 2 * number + 1 for number in range(200)})

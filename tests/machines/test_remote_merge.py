@@ -57,6 +57,7 @@ async def plan_merge_on_both_machines(opened):
     await opened.pilot.press("M")
 
 
+@pytest.mark.stress
 async def test_dialog_still_names_the_second_machine_if_both_projects_prefer_pull_requests(comm_home, atlas, tmp_path):
     script = f"{SET_UP}git remote add -f origin .; git config sot-tui.method pr\n"
     folder = tmp_path / "web"

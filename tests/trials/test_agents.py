@@ -36,7 +36,11 @@ def test_success_is_kept_for_that_mode_even_if_the_engine_is_killed_meanwhile(ni
 
 @pytest.mark.e2e
 @pytest.mark.parametrize(
-    ("end", "error"), [("echo Error: no port; exit 3", "Error: no port"), ("kill $PPID", "it did not finish")]
+    ("end", "error"),
+    [
+        ("echo Error: no port; exit 3", "Error: no port"),
+        pytest.param("kill $PPID", "it did not finish", marks=pytest.mark.stress),
+    ],
 )
 def test_failure_names_the_command_and_its_error(night, machine, end, error):
     check = f'test -n "$COMPOSE_PROJECT_NAME" || {{ {end}; }}'  # it passes only as our own check
@@ -81,9 +85,10 @@ def test_record_that_the_agent_has_replaced_is_not_read(tmp_path, replace):
 
 
 @pytest.mark.e2e
-def test_no_trial_is_offered_once_a_task_has_run_in_that_mode(night, machine):
+def test_plan_after_a_task_offers_no_trial_in_that_mode_and_names_the_work_that_has_not_landed(night, machine):
     machine.start()
     night.plan("tax", "touch tax")
     night.wait_for(tax="passed")
     until(lambda: find_trial_warning(night.preview()) is None, night.describe)
     assert find_trial_warning(night.preview(mode="auto"))
+    until(lambda: "main lacks the work of 1 finished task" in str(night.preview()["warnings"]), night.preview)

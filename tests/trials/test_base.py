@@ -6,7 +6,6 @@ import pexpect
 import pytest
 
 from tests.planned.night import GATE, git
-from tests.support.polling import until
 from tests.support.programs import QUOTED_COMMAND
 
 pytestmark = pytest.mark.e2e
@@ -53,13 +52,7 @@ def test_base_is_fetched_and_checked_as_a_task_would_get_it(night, machine):
     assert warning["problem"] == "main is 1 ahead of origin/main and 1 behind; starting from main"
 
 
-def test_next_plan_names_the_work_that_has_not_landed(night, machine):
-    machine.start()
-    night.plan("tax", "touch tax")
-    night.wait_for(tax="passed")
-    until(lambda: "main lacks the work of 1 finished task" in str(night.preview()["warnings"]), night.preview)
-
-
+@pytest.mark.stress
 def test_shell_prints_results_while_it_asks_and_outlasts_its_daemon(night, machine):
     commit(night.project, "broken")
     tasks = machine.write("list.md", "- touch tax\n- touch vat\n")

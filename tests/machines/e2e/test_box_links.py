@@ -302,6 +302,7 @@ def test_send_over_a_lost_link_names_the_machine_and_the_link_comes_back(boxes: 
     assert boxes.lab.inbox("api-lab") == ["back"]
 
 
+@pytest.mark.stress
 def test_link_comes_back_after_the_hub_is_killed_and_restarted(boxes: Two) -> None:
     boxes.serve()
     assert boxes.hub.daemon is not None

@@ -19,6 +19,7 @@ from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.fake_session import NOW, FakeSession
 from tests.support.fake_system import JumpingClock
 from tests.support.machine import machine
+from tests.support.sweeps import sweep
 
 __all__ = ["machine"]
 pytestmark = pytest.mark.e2e
@@ -143,9 +144,13 @@ def agents(machine, *folders):
         yield started
 
 
-@pytest.mark.parametrize("verb", ["join", "session-start"])
-@pytest.mark.parametrize(("project", "handle"), [("alpha", "alpha-term-box"), ("second", "second-box")])
-def test_two_agents_that_join_each_keep_their_own_address(machine, alpha, verb, project, handle):
+@sweep(
+    verb=["join", "session-start"],
+    project=["alpha", "second"],
+    in_gate=[("session-start", "alpha"), ("join", "second")],
+)
+def test_two_agents_that_join_each_keep_their_own_address(machine, alpha, verb, project):
+    handle = "alpha-term-box" if project == "alpha" else "second-box"
     with agents(machine, alpha.work, alpha.work if project == "alpha" else folder(alpha, project)) as (first, second):
         for agent, expected in ((first, "alpha-box"), (second, handle)) * 2:
             _, output, notes = agent.start(COMMAND, verb).result()

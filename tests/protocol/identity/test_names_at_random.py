@@ -73,7 +73,10 @@ def test_no_other_root_gets_the_inbox_that_a_join_leaves_behind(paths):
 
 
 @pytest.mark.e2e
-@pytest.mark.parametrize(("count", "steps"), [(12, 10), pytest.param(40, 200, marks=pytest.mark.torture)])
+@pytest.mark.parametrize(
+    ("count", "steps"),
+    [pytest.param(12, 10, marks=pytest.mark.stress), pytest.param(40, 200, marks=pytest.mark.torture)],
+)
 def test_each_message_reaches_its_intended_reader_as_sessions_end_and_move_at_random(comm_home, count, steps):
     box = CliSandbox(comm_home.parent)
     chance = random.Random(steps)

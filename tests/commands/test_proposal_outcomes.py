@@ -1,0 +1,25 @@
+"""When the agent that proposed a list is told its outcome."""
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.fleet.planned.conditions import AT, StartCondition
+from sot_tui.fleet.planned.proposal_outcomes import describe_outcome
+from sot_tui.fleet.planned.proposals import Proposal, ProposedTask
+from tests.lifecycle.test_waits import FOLLOWS, make_night, plan
+from tests.planned.stand_ins import NOW, REPOSITORY
+
+TASKS = (ProposedTask("task:tax", "shop/tax"), ProposedTask("task:c", "shop/c"))
+PROPOSAL = Proposal("1", "shop-box", REPOSITORY, "- tax\n- c\n", NOW, tasks=TASKS)
+
+
+def describe_failure_with_second_task(when):
+    fleet = make_night(check={"state": CheckState.FAILED}, **plan(when=when))
+    return describe_outcome(fleet, PROPOSAL, NOW + 60)
+
+
+def test_outcome_is_due_when_a_failure_holds_the_follower():
+    _, failure, follower, _ = describe_failure_with_second_task(FOLLOWS).splitlines()
+    assert (failure, follower) == ("- tax failed its check", "- shop/c has not started")
+
+
+def test_outcome_is_not_due_while_a_task_waits_for_its_time():
+    assert describe_failure_with_second_task(StartCondition(AT, NOW + 9000)) is None
