@@ -136,6 +136,16 @@ async def test_tries_end_with_the_last_or_when_the_same_files_fail_again(engine,
     assert (len(engine.prompts.sent), checks.saved.is_final) == (sent, True)
 
 
+async def test_tries_end_early_at_files_that_failed_in_any_earlier_try(engine, checks):
+    await checks.store.request_checks(FOLDER, 5)
+    for turn, tree in enumerate("aba"):
+        await checks.show(session={"finished": FINISHED + turn})
+        await checks.finish(FAILED, work_tree=tree)
+        assert await checks.tick(tries.PATIENCE_SECS - 1) is FAILED
+    assert engine.prompts.sent == ["Fix it"] * 2
+    assert (checks.saved.attempt, checks.saved.will_retry, checks.saved.has_tries_left) == (3, False, False)
+
+
 async def test_failure_is_saved_before_it_is_sent_to_its_agent_once(engine, checks):
     saved = []
     engine.prompts.on_send = lambda: saved.append(checks.saved.will_retry)

@@ -34,6 +34,7 @@ def test_push_of_a_finished_turn_has_its_check_and_comes_once(shop, machine, top
     assert topic.bodies == ["Check failed. FAILED test_tax", "Check passed"]
 
 
+@pytest.mark.stress
 @pytest.mark.shorten(pushes, QUIET_SECS=0)
 def test_away_mode_makes_one_push_when_the_last_task_is_checked(shop, machine, topic):
     for name, file in (("a", "broken"), ("b", "b"), ("c", "c")):
@@ -88,7 +89,9 @@ def test_list_opens_on_the_summary_and_orders_questions_failures_and_a_stack_bas
 
 
 def test_one_key_shows_a_failure_and_another_sends_it_to_the_agent(shop, machine, heard, open_dashboard):
-    wait_for_check(start_task(shop, machine, 0, "echo test_tax >broken", "mv broken mended"), "failed")
+    agent = start_task(shop, machine, 0, "echo test_tax >broken", "mv broken mended")
+    wait_for_check(agent, "failed", attempt=1, will_retry=False, has_tries_left=False)
+    assert ["> FAILED" in prompt for prompt in heard()] == [False]
     window = open_dashboard(80, 24)
     window.wait_for_text("E check")
     window.press("E")
@@ -125,6 +128,7 @@ def test_long_pause_at_an_open_dashboard_is_an_absence_until_the_next_key():
     assert pauses.find_last(9200) == Absence(1000, 9000)
 
 
+@pytest.mark.stress
 def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_only_removed(
     project, shop, machine, open_dashboard
 ):

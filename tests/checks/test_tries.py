@@ -55,18 +55,10 @@ def start_task(shop, machine, count, *turns):
     return f"row:{created['row']}"
 
 
-@pytest.mark.parametrize(
-    ("count", "turns", "state"),
-    [
-        (0, ["echo one >broken"], "failed"),
-        (5, ["echo one >broken", "echo two >broken", "echo one >broken"], "failed"),
-        (5, ["echo one >broken", "mv broken mended"], "passed"),
-    ],
-)
-def test_tries_end_at_their_number_at_files_that_failed_before_or_at_a_pass(shop, machine, heard, count, turns, state):
-    agent = start_task(shop, machine, count, *turns)
-    wait_for_check(agent, state, attempt=len(turns), will_retry=False, has_tries_left=False)
-    assert ["> FAILED" in prompt for prompt in heard()] == [False] + [True] * (len(turns) - 1)
+def test_failure_goes_back_to_the_agent_and_the_tries_end_at_a_pass(shop, machine, heard):
+    agent = start_task(shop, machine, 5, "echo one >broken", "mv broken mended")
+    wait_for_check(agent, "passed", attempt=2, will_retry=False, has_tries_left=False)
+    assert ["> FAILED" in prompt for prompt in heard()] == [False, True]
 
 
 def test_killed_service_repeats_no_try_and_the_user_can_stop_the_rest(shop, machine, heard):

@@ -83,6 +83,10 @@ class Night:
     def set_check(self, check):
         question.save_answer(str(self.project), ProjectRecipe(".env", "touch installed", check))
 
+    def drop_setup(self):
+        """Save each task the terminal of its set-up, where that is not what is tested."""
+        question.save_answer(str(self.project), ProjectRecipe(".env", "", f"test -e .env && {CHECK}"))
+
     def preview(self, **fields):
         request = {"root": str(self.project), "tasks": [{"text": "Round prices"}], "preview": True}
         plan = self.machine.run_engine_command("plan_tasks", **request, **fields)

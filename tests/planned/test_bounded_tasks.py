@@ -31,6 +31,7 @@ pytestmark = [
 @pytest.fixture
 def night(machine):
     made = Night(machine)
+    made.drop_setup()
     made.use_script_with_conversation()
     made.allow(1)
     machine.start()
@@ -89,6 +90,7 @@ def test_task_at_its_time_limit_is_stopped_frees_its_place_and_can_continue(nigh
     assert night.heard()[1:] == ["touch other", "continue", "touch follower"]
 
 
+@pytest.mark.stress
 def test_stopped_task_that_goes_on_by_itself_is_stopped_again_unless_the_user_typed(night, machine):
     machine.write("next", "exec sleep 601")
     night.plan("loop", "touch half; exec sleep 600", time_limit=600)
@@ -102,6 +104,7 @@ def test_stopped_task_that_goes_on_by_itself_is_stopped_again_unless_the_user_ty
     night.wait_for(loop="passed")
 
 
+@pytest.mark.stress
 @pytest.mark.shorten(places, RESERVATION_SECS=3)
 def test_set_up_keeps_its_slot_until_the_time_limit_and_is_then_run_again(night, machine):
     setup = f"case $PWD in *slow) {GATE};; esac"
@@ -127,6 +130,7 @@ def test_plan_names_the_time_limit_of_the_flag_or_the_setting(night, machine):
     assert "There is no time limit" in night.plan_list("- a", "--dry-run", "--time-limit", "none")
 
 
+@pytest.mark.stress
 @pytest.mark.shorten(missing_programs, RETRY_SECS=0.5)
 def test_tasks_wait_while_their_program_is_missing_and_start_when_it_is_back(night, machine, monkeypatch):
     machine.stop()
@@ -193,6 +197,7 @@ def test_finished_tasks_show_their_result_and_return_when_their_landing_is_undon
     assert (len(night.heard()), (night.project / "same").exists()) == (2, False)
 
 
+@pytest.mark.stress
 def test_finished_agent_keeps_running_only_if_it_was_entered_and_enter_resumes(night, open_dashboard):
     night.plan("entered", f"{GATE}; touch a")
     night.wait_for(entered="working")
@@ -279,7 +284,7 @@ def test_follower_is_not_merged_into_a_predecessor_whose_agent_was_removed(night
     assert not (night.tree("tax") / "refunds").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.stress
 def test_undo_lists_an_accepted_task_that_changed_nothing_again(night, machine):
     def list_phases():
         return {name: line["phase"] for name, line in night.lines().items() if name.startswith("shop/")}

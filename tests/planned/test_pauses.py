@@ -18,6 +18,7 @@ from tests.planned.short_waits import NO_PLUGIN
 from tests.support.e2e.terminal import Terminal
 from tests.support.forking import preloaded
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow, NO_PLUGIN]
 
@@ -41,6 +42,7 @@ def paused(pid, secs=0):
 
 @pytest.fixture(autouse=True)
 def in_project(night, monkeypatch):
+    night.drop_setup()
     monkeypatch.chdir(night.project)
 
 
@@ -71,21 +73,25 @@ def show_plan(night, window):
 
 @both_lengths
 def test_dashboard_that_opens_meanwhile_waits_and_never_calls_a_failed_task_finished(night, open_terminal, secs):
-    night.plan("tax", "echo test_tax >broken")
+    night.plan("tax", "echo /a/long/path/tests/tax.js >broken")
     night.wait_for(tax="failed")
     with paused(night.machine.daemon.pid, secs):
-        window = open_terminal()
-        observer = open_terminal("--readonly")
+        window = open_terminal(size=(80, 24))
+        observer = open_terminal("--readonly", size=(80, 24))
         window.wait_for_text(WAITING)
         observer.wait_for_text("does not list its agents")
         for shown in (window.text(), observer.text()):
             assert not any(claim in shown.lower() for claim in ("finished", "to review", "nobody needs you")), shown
     for terminal in (window, observer):
-        terminal.wait_for_text("FAILED test_tax")
+        terminal.wait_for_text("✗ echo")
+        terminal.wait_for_text("FAILED …/tests/tax.js")
         terminal.wait_for_text_gone("background service")
     assert "Read-only" not in window.text()
+    window.press("M")
+    window.wait_for_text("Its last check failed")
 
 
+@pytest.mark.stress
 @both_lengths
 def test_plan_that_is_confirmed_twice_meanwhile_is_stored_once(night, open_dashboard, secs):
     window = open_dashboard(100, 30)
@@ -172,7 +178,7 @@ def make_agent_pause(night, before):
 
 
 @both_lengths
-@pytest.mark.parametrize("before", ["start", "turn"])
+@sweep(before=["start", "turn"], in_gate=[("start",)])
 @pytest.mark.shorten(trials, SETTLE_SECS=1, FIRST_TURN_SECS=1)
 @pytest.mark.shorten(worker, STUCK_SECS=6)
 def test_trial_of_a_paused_agent_passes(night, before, secs):
@@ -185,7 +191,7 @@ def test_trial_of_a_paused_agent_passes(night, before, secs):
 
 
 @both_lengths
-@pytest.mark.parametrize("before", ["start", "turn"])
+@sweep(before=["start", "turn"], in_gate=[("turn",)])
 @pytest.mark.shorten(recovery, SETTLE_SECS=1)
 @pytest.mark.shorten(worker, STUCK_SECS=6)
 def test_task_of_a_paused_agent_does_not_need_the_user_and_is_done_once(night, before, secs):

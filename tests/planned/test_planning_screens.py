@@ -70,7 +70,10 @@ def test_pasted_list_is_shown_first_and_its_tasks_can_be_changed_in_the_list(nig
     assert night.heard()[0] == "touch ab"
 
 
-@pytest.mark.parametrize(("key", "question", "left"), [("x", "Remove 1", {}), ("a", "late now?", {"late": "passed"})])
+@pytest.mark.parametrize(
+    ("key", "question", "left"),
+    [("x", "Remove 1", {}), pytest.param("a", "late now?", {"late": "passed"}, marks=pytest.mark.stress)],
+)
 def test_planned_task_is_removed_or_started_after_a_confirmation(night, open_dashboard, key, question, left):
     night.plan("late", "touch late", "at", at=time.time() + 9000)
     window = open_dashboard(80, 24)
@@ -79,16 +82,6 @@ def test_planned_task_is_removed_or_started_after_a_confirmation(night, open_das
     window.wait_for_text(question)
     window.press("y")
     until(lambda: night.states() == left, night.states)
-
-
-def test_failed_work_is_marked_in_the_list_and_in_the_merge_dialog(night, open_dashboard):
-    night.plan("a", "echo /a/long/path/tests/tax.js >broken")
-    night.wait_for(a="failed")
-    window = open_dashboard(80, 24)
-    window.wait_for_text("✗ echo")
-    window.wait_for_text("FAILED …/tests/tax.js")
-    window.press("M")
-    window.wait_for_text("Its last check failed")
 
 
 def test_form_asks_whether_a_text_is_a_list_or_a_command_and_a_whole_list_is_removed(night, open_dashboard):

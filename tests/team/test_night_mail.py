@@ -30,6 +30,7 @@ JOIN = "sot-tui session-start"
 @pytest.fixture
 def night(machine):
     made = Night(machine)
+    made.drop_setup()
     made.use_script_with_conversation()
     # The script runs the wake line as a command, so that is how it reads its mail.
     machine.write(".local/bin/[sot-comm]", "#!/bin/sh\nsot-tui poll >>~/read; sh ~/on-mail\n").chmod(0o755)
@@ -73,6 +74,7 @@ def test_mail_resumes_a_finished_task_once_it_has_a_place_and_its_result_is_kept
     assert (line(night)["phase"], line(night)["check"]) == ("to_review", before)
 
 
+@pytest.mark.stress
 @pytest.mark.shorten(resting, GRACE_SECS=3600)
 def test_mail_wakes_a_finished_task_that_still_runs_only_once_it_has_a_place(night, machine):
     night.plan("tax", f"{JOIN}; touch tax")
@@ -90,6 +92,7 @@ def test_mail_wakes_a_finished_task_that_still_runs_only_once_it_has_a_place(nig
     until(lambda: "I renamed total" in copy.read_text())
 
 
+@pytest.mark.stress
 @RESTS_SOON
 def test_rejected_task_is_not_resumed_and_its_asker_is_told(night, machine):
     night.plan("tax", f"{JOIN}; touch tax")

@@ -10,7 +10,7 @@ from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import StartRowResult
 from sot_tui.engine.limits.auto_continue import AutoContinuer
-from sot_tui.engine.planned import resources, scheduler, starting
+from sot_tui.engine.planned import missing_programs, resources, scheduler, starting
 from sot_tui.engine.planned.places import Places
 from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.service_supervisor import cancel_and_wait
@@ -188,6 +188,22 @@ async def test_slow_start_is_begun_once_and_ends_with_the_service(engine, starts
     await engine.plan(StoredTask(make_task()))
     assert await schedule(engine) == [(STARTING, "starting")]
     assert [start.cancelled() for start in starts] == [True]
+
+
+async def test_tasks_wait_while_their_program_is_missing_and_start_when_it_is_back(engine, starter, request, tmp_path):
+    program = tmp_path / "claude"
+    starter.result = StartRowResult(False, "not found", code="unsupported_agent_on_this_host", cause=str(program))
+    stored = await starter.start()
+    assert (stored.stage, engine.prompts.sent) == (WAITING, [])
+
+    starts = request.getfixturevalue("starts")
+    await engine.plan(stored, StoredTask(make_task("vat")))
+    engine.clock.advance(missing_programs.RETRY_SECS)
+    held = f"held: {program} is not installed; it starts once that is back"
+    assert (await schedule(engine), starts) == ([(WAITING, held)] * 2, [])
+
+    program.touch(0o755)
+    assert (await schedule(engine))[0] == (STARTING, "starting")
 
 
 @pytest.mark.usefixtures("starts")
