@@ -11,6 +11,7 @@ from tests.compat.release_2d6cb4a import install_task_agent
 from tests.planned.night import Night
 from tests.planned.short_waits import SHORT_WAITS
 from tests.support.machine import machine, until
+from tests.support.sweeps import sweep
 
 __all__ = ["machine"]
 
@@ -76,6 +77,7 @@ def wait_for_phase(night, name, phase):
     return until(find_reason, night.describe, 180)
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_cause_in_the_middle_of_megabytes_goes_back_to_the_agent(machine):
     noise = "yes $(printf %0200d 0) | head -15000"
@@ -86,7 +88,7 @@ def test_cause_in_the_middle_of_megabytes_goes_back_to_the_agent(machine):
 
 
 @pytest.mark.e2e
-@pytest.mark.parametrize("lands_together", [True, False])
+@sweep(lands_together=[True, False], in_gate=[(True,)])
 def test_failure_after_a_rename_names_the_sibling_and_both_land(machine, lands_together):
     night = start_night(machine, "- Receipt\n- Rename", RENAME, "test -e subtotal -o ! -e uses-subtotal")
     assert "merged together with shop/rename" in wait_for_phase(night, "receipt", "needs_you")

@@ -31,10 +31,12 @@ def cart(project, shop):
     ("name", "text"),
     [
         ("test_cart.py", TESTS.replace("== 5", "== 3")),
-        ("test_cart.py", TESTS.replace("test_two():\n", "test_two():\n    return\n")),
-        ("test_cart.py", f"{TESTS}\n\ndef test_two():\n    pass\n"),
+        pytest.param(
+            "test_cart.py", TESTS.replace("test_two():\n", "test_two():\n    return\n"), marks=pytest.mark.stress
+        ),
+        pytest.param("test_cart.py", f"{TESTS}\n\ndef test_two():\n    pass\n", marks=pytest.mark.stress),
         ("conftest.py", HOOK),
-        ("setup.cfg", "[tool:pytest]\npython_functions = test_n\n"),
+        pytest.param("setup.cfg", "[tool:pytest]\npython_functions = test_n\n", marks=pytest.mark.stress),
     ],
     ids=["expectation", "early return", "added test of the same name", "added hook", "added setting"],
 )

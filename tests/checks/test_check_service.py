@@ -70,6 +70,7 @@ def test_killed_service_stops_its_check_runs_it_again_and_keeps_results(shop, ma
     assert (wait_for_check("a", "passed"), len(shop.runs())) == (passed, 3)
 
 
+@pytest.mark.stress
 def test_check_gives_way_to_a_merge_and_to_a_new_turn(project, shop, machine):
     shop.add("a", {"a": "x\n"})
     project.agent("merged")

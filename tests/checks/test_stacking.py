@@ -7,6 +7,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.work import changes, new_worktree
 from sot_tui.work.conflict_forecast import ConflictForecaster
 from tests.merges.queue_driver import enqueue, states, wait_for_batch
+from tests.support.sweeps import sweep
 
 
 def list_changes(tree):
@@ -17,7 +18,12 @@ def list_changes(tree):
 
 @pytest.mark.parametrize(
     ("method", "commits"),
-    [("merge", False), pytest.param("merge", True, marks=pytest.mark.stress), ("squash", False), ("rebase", True)],
+    [
+        pytest.param("merge", False, marks=pytest.mark.stress),
+        pytest.param("merge", True, marks=pytest.mark.stress),
+        ("squash", False),
+        pytest.param("rebase", True, marks=pytest.mark.stress),
+    ],
 )
 def test_chain_of_three_shows_own_changes_and_merges_in_one_batch(project, shop, machine, method, commits):
     first = shop.add("a", {"shared": "a\n", "a": "a\n"})
@@ -43,7 +49,7 @@ def test_chain_of_three_shows_own_changes_and_merges_in_one_batch(project, shop,
     assert len(shop.runs()) == 3
 
 
-@pytest.mark.parametrize("commits", [False, True])
+@sweep(commits=[False, True], in_gate=[(True,)])
 def test_follower_does_not_bring_back_what_its_predecessor_changed_later(project, shop, commits):
     first = shop.add("a", {"a": "draft\n", "secret": "x\n"})
     second = shop.add("b", {"b": "b\n"}, after="a")
@@ -72,7 +78,10 @@ def test_follower_recognises_its_predecessor_when_that_is_merged_in_a_shell(proj
     assert (project.work / "shared").read_text() == "b\n"
 
 
-@pytest.mark.parametrize("undo", [("reset", "-q", "--hard", "HEAD^"), ("revert", "--no-edit", "HEAD")])
+@pytest.mark.parametrize(
+    "undo",
+    [pytest.param(("reset", "-q", "--hard", "HEAD^"), marks=pytest.mark.stress), ("revert", "--no-edit", "HEAD")],
+)
 def test_follower_does_not_bring_back_landed_work_after_a_reset_or_a_revert(project, shop, undo):
     shop.add("a", {"a": "a\n"})
     second = shop.add("b", {"b": "b\n"}, after="a")

@@ -50,7 +50,11 @@ def test_search_marks_the_hunks_that_no_test_notices_and_keeps_them_when_the_bas
     assert cart.check("a", details).check.evidence == check.evidence
 
 
-@pytest.mark.parametrize(("run_secs", "runs"), [(0, 3), (5000, 104)], ids=["ample time", "first together"])
+@pytest.mark.parametrize(
+    ("run_secs", "runs"),
+    [(0, 3), pytest.param(5000, 104, marks=pytest.mark.stress)],
+    ids=["ample time", "first together"],
+)
 def test_hunks_that_can_only_be_undone_together_are_not_marked(project, cart, run_secs, runs):
     renamed = "{0}=19\nsame=1\nvat=${0}\nalso=1\nfee={1}\n"
     project.save(project.work, {"cart.sh": renamed.format("a", 1), "tests/run.sh": '. ./cart.sh; test "$vat" = 19'})
@@ -97,6 +101,7 @@ def test_search_that_runs_out_of_time_names_what_it_did_not_reach(cart):
     assert not list_marks(check)
 
 
+@pytest.mark.stress
 def test_requested_search_yields_to_checks_and_merges_and_resumes_afterwards(project, shop, machine, tmp_path):
     project.save(project.work, {"old.sh": "x=1\n"})
     waits = f"touch {tmp_path}/searching; while [ -e {shop.gate} ]; do sleep 0.05; done"

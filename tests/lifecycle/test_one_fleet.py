@@ -98,6 +98,7 @@ def test_task_gets_its_prompt_and_its_result_after_the_clock_is_set_back(night):
     night.wait_for(tax="passed")
 
 
+@pytest.mark.stress
 @pytest.mark.shorten(lapses, FILES_SECS=1)
 def test_edit_in_the_main_checkout_is_named_until_it_is_undone(night):
     night.machine.start()

@@ -130,7 +130,7 @@ def thorough(*points):
 @pytest.mark.parametrize(
     "point",
     [
-        "row.replaced",
+        pytest.param("row.replaced", marks=pytest.mark.stress),
         "hand-over.before-done",
         *thorough(
             *(
@@ -182,6 +182,7 @@ def test_successor_restarts_and_inherits_the_changes_if_its_terminal_is_killed(m
     assert all(text in notes.read_text() for text in ("## The task\n\n> toil", "- tax.py (added)"))
 
 
+@pytest.mark.stress
 @pytest.mark.shorten(successors, START_SECS=1)
 def test_first_agent_resumes_if_the_successor_hangs(machine):
     agent, first = start_busy_agent(machine)

@@ -66,6 +66,7 @@ def test_tasks_are_held_after_a_reboot_until_the_variable_is_back(night, machine
     assert (night.tree("a") / "a").read_text() == "again\n"
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 @pytest.mark.timeout(300)
 @pytest.mark.shorten(recovery, SETTLE_SECS=1)

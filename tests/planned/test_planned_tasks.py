@@ -14,6 +14,7 @@ from tests.planned.night import GATE, git
 from tests.planned.short_waits import SHORT_WAITS
 from tests.support.forking import preloaded
 from tests.support.polling import until
+from tests.support.sweeps import sweep
 
 pytestmark = [
     pytest.mark.e2e,
@@ -45,7 +46,7 @@ def test_tasks_start_in_the_order_of_the_list_as_places_become_free(night, machi
     assert git(night.project, "rev-list", "--count", "main") == "1\n"
 
 
-@pytest.mark.parametrize("place", ["here", "shell", "server", "nowhere"])
+@sweep(place=["here", "shell", "server", "nowhere"], in_gate=[("server",), ("nowhere",)])
 def test_merge_counts_wherever_it_was_made_and_a_discard_needs_the_user(night, machine, place):
     night.plan("a", "echo work >a")
     night.wait_for(a="passed")
@@ -235,6 +236,7 @@ def test_plan_names_an_edited_file_and_can_attach_it(night, machine):
     assert "files" not in [warning["topic"] for warning in plan["warnings"]]
 
 
+@pytest.mark.stress
 def test_task_holds_no_place_during_its_check_and_goes_first_when_it_is_sent_back(night, machine):
     night.use_script_with_conversation()
     night.set_check("if [ -e a ]; then sh ~/gate; exit 1; fi")
@@ -272,6 +274,7 @@ def list_warnings(night, **fields):
     return str(night.machine.run_engine_command("plan_tasks", **fields)["warnings"])
 
 
+@pytest.mark.stress
 def test_damaged_files_of_other_features_do_not_stop_a_task(night, machine):
     machine.stop()
     for name in ("hand-overs", "continuing", "checks"):

@@ -123,6 +123,7 @@ def test_spawn_accepts_such_a_task_as_the_protocol_does_but_warns(machine):
     assert "robin.toml has neither [input] nor task" in spawned.stderr
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_question_on_the_screen_holds_a_task_until_a_prompt_answers_it(machine):
     night = define(machine, WHOLE)
@@ -141,6 +142,7 @@ def test_question_on_the_screen_holds_a_task_until_a_prompt_answers_it(machine):
     until(lambda: find_task("to_review"), night.describe)
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 @pytest.mark.shorten(resting, GRACE_SECS=0.5)
 def test_report_outlasts_the_stop_of_a_finished_agent(machine):
@@ -152,6 +154,7 @@ def test_report_outlasts_the_stop_of_a_finished_agent(machine):
     assert stopped[0]["summary"] == "taxed"
 
 
+@pytest.mark.stress
 @pytest.mark.e2e
 def test_asker_is_told_that_an_agent_without_hooks_has_not_answered(machine):
     define(machine, WHOLE)

@@ -19,6 +19,7 @@ from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.forking.preloaded import open_filled_stdin
 from tests.support.isolation import SYSTEM_PATH
 from tests.support.programs import QUOTED_COMMAND
+from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.e2e
 
@@ -202,8 +203,9 @@ WRONG = {
 }
 
 
-@pytest.mark.parametrize("given", WRONG.values(), ids=WRONG.keys())
-def test_bad_hook_input_lets_the_turn_go_on_and_prints_nothing(hooked: CliSandbox, given: bytes) -> None:
+@sweep(kind=WRONG, in_gate=[("half",), ("deep",), ("kinds",), ("another event",), ("thirty megabytes",)])
+def test_bad_hook_input_lets_the_turn_go_on_and_prints_nothing(hooked: CliSandbox, kind: str) -> None:
+    given = WRONG[kind]
     for event in EVENTS:
         if event == "stop" and given.startswith(b'{"prompt":7'):
             continue  # fields of another kind count as missing, and a stop needs none
@@ -222,7 +224,7 @@ def test_hook_reads_ten_megabytes_of_input(hooked: CliSandbox) -> None:
     assert entry(hooked)["floor"] == "user"
 
 
-@pytest.mark.parametrize("text", ["", "broken", '{"agents":[]}', "{}{}"])
+@sweep(text=["", "broken", '{"agents":[]}', "{}{}"], in_gate=[("",), ('{"agents":[]}',)])
 def test_hooks_leave_an_unreadable_registry_alone_and_let_the_turn_go_on(hooked: CliSandbox, text: str) -> None:
     registry = hooked.comm / "registry.json"
     registry.write_text(text)

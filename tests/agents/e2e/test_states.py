@@ -280,6 +280,7 @@ def test_conversation_is_found_after_a_wrapper_moves_the_agent_folder(machine):
     assert "--resume mine" in row.restart()
 
 
+@pytest.mark.stress
 def test_agent_keeps_its_conversation_when_it_calls_another_agent_as_a_tool(machine):
     machine.write("../config/sot/agents/robin.toml", 'new = ["--id", "{id}"]\nresume = ["--again", "{id}"]')
     row = started(machine, "robin")

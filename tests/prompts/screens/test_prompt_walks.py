@@ -78,6 +78,7 @@ def test_agent_gets_exactly_what_a_rearranged_queue_shows(agents, open_dashboard
     terminal.wait_for_text("Nothing is queued")
 
 
+@pytest.mark.stress
 def test_drafts_from_a_removed_agents_queue_can_go_to_another_agent(agents, open_dashboard, machine):
     machine.write("editor", '#!/bin/sh\nprintf " edited" >>"$1"\n').chmod(0o755)
     machine.write("../config/sot/tui.toml", f'on_leave = "never"\neditor = "{machine.home}/editor"\n')

@@ -20,6 +20,7 @@ from sot_tui.screens.text_box.attaching import open_local_store
 from tests.prompts.images import write_png
 from tests.prompts.screens.test_prompt_box import IDLE, burst, prompts, typed
 from tests.support.screens.scenes import open_scene, press
+from tests.support.sweeps import sweep
 
 OFFERS = {
     "@": (Completion("@src/cart.py"), Completion("@[b]cars.md")),
@@ -41,12 +42,18 @@ async def paste(one, text):
     await press(one)
 
 
-@pytest.mark.parametrize("size", [(50, 20), (120, 40)])
-@pytest.mark.parametrize("opening", [["r"], ["n"], ["c", *"a-box", "enter"]], ids=["prompt", "task", "message"])
-async def test_each_box_completes_by_key_and_by_click_and_has_the_same_new_line(opening, size):
+OPENING_KEYS = {"prompt": ["r"], "task": ["n"], "message": ["c", *"a-box", "enter"]}
+
+
+@sweep(
+    kind=OPENING_KEYS,
+    size=[(50, 20), (120, 40)],
+    in_gate=[("prompt", (120, 40)), ("task", (50, 20)), ("message", (50, 20))],
+)
+async def test_each_box_completes_by_key_and_by_click_and_has_the_same_new_line(kind, size):
     async with open_scene(IDLE, size) as one:
         one.engine.answers[CompleteWord] = offer
-        await press(one, *opening)
+        await press(one, *OPENING_KEYS[kind])
         box = one.app.focused
         await burst(one, *"@c", "tab", "ctrl+j", "@")
         await sees(one, "@[b]cars.md")

@@ -39,6 +39,12 @@ def start():
         yield start_process
 
 
+macos_in_gate = pytest.mark.parametrize(
+    "any_system", [pytest.param("native", marks=pytest.mark.stress), "macos"], indirect=True
+)
+
+
+@macos_in_gate
 def test_agent_in_a_terminal_of_ours_joins_and_is_listed_once(any_system):
     machine = any_system
     claude = ScriptedClaude(any_system)
@@ -85,6 +91,7 @@ def test_codex_thread_is_listed_while_its_process_holds_the_lock(mac, start):
     assert mac.list_json()["sessions"] == []
 
 
+@macos_in_gate
 def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, start):
     machine = any_system
     server = ScriptedProcess(any_system, "codex")
@@ -96,6 +103,7 @@ def test_second_codex_on_the_shared_server_gets_its_own_address(any_system, star
     assert len(json.loads((machine.folder / "comm/registry.json").read_text())["agents"]) == 2
 
 
+@macos_in_gate
 def test_joined_codex_reads_ended_while_the_shared_server_has_its_thread_closed(any_system, start, monkeypatch):
     shutil.copy(shutil.which("bash"), any_system.folder)  # macOS hides the environment of its own bash
     monkeypatch.setenv("PATH", str(any_system.folder), prepend=":")
@@ -112,6 +120,7 @@ def test_joined_codex_reads_ended_while_the_shared_server_has_its_thread_closed(
     assert [agent["state"] for agent in machine.list_json()["agents"]] == ["no signal"]
 
 
+@macos_in_gate
 def test_spawned_agent_gets_the_environment_of_the_command_and_not_of_the_daemon(any_system, monkeypatch):
     machine = any_system
     output = any_system.folder / "environment"

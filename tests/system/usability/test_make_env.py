@@ -61,7 +61,7 @@ def test_unsuitable_python_gets_one_sentence_and_leaves_nothing(checkout, change
 
 
 @pytest.mark.timeout(900)
-def test_environment_is_repaired_after_an_interruption_a_failed_download_and_a_move(checkout):
+def test_environment_is_repaired_after_an_interruption_and_a_failed_download(checkout):
     venv.create(checkout / ".venv", symlinks=True, with_pip=False)
     assert make_env(checkout, INSTALL_EXIT_CODE="1").returncode == 2
     assert (checkout / ".venv/bin/pip").exists()
@@ -69,6 +69,11 @@ def test_environment_is_repaired_after_an_interruption_a_failed_download_and_a_m
     assert make_env(checkout).stdout == "Installing the dependencies in .venv\n"
     assert "Installing" not in make_env(checkout).stdout
 
+
+@pytest.mark.stress
+@pytest.mark.timeout(900)
+def test_environment_is_repaired_after_a_move(checkout):
+    assert make_env(checkout).returncode == 0
     moved = checkout.rename(checkout.with_name("moved"))
     assert make_env(moved).returncode == 0
     assert str(moved) in subprocess.check_output([moved / ".venv/bin/pip", "--version"], text=True)

@@ -2,11 +2,10 @@
 
 import asyncio
 
-import pytest
-
 from sot_tui.engine.client import CreateRow, OpenShell, ResumeRow, StopAgentTerminal
 from sot_tui.fleet.occupants import list_agent_folders_and_activity
 from tests.support.polling import eventually
+from tests.support.sweeps import sweep
 from tests.terminals.rows.real_rows import start_row_manager
 from tests.terminals.rows.test_row_commands import SHELL, ended_rows, engine_on, project, started
 
@@ -69,7 +68,10 @@ async def test_shell_leaves_a_plain_folder_free_and_is_removed_on_exit(comm_home
         assert await size(engine, row) == (60, 15)
 
 
-@pytest.mark.parametrize("typed", ["sleep 600", "(sleep 600; true)", "true | sleep 600", "sleep 600 &"])
+@sweep(
+    typed=["sleep 600", "(sleep 600; true)", "true | sleep 600", "sleep 600 &"],
+    in_gate=[("true | sleep 600",), ("sleep 600 &",)],
+)
 async def test_busy_shell_is_named_and_outlives_its_agent(comm_home, monkeypatch, typed):
     monkeypatch.setenv("SHELL", "/bin/sh")
     folder = project(comm_home)

@@ -62,10 +62,10 @@ def cut_out(screen, left, top):
 
 
 def list_cases():
-    """The gate plays each recording once, in the two places by turns. The hunt adds the other place."""
+    """The gate plays one recording in each place. The hunt plays each in both."""
     for number, recording in enumerate(RECORDINGS):
         for turn, (place, layout) in enumerate(PLACES.items()):
-            marks = () if turn == number % len(PLACES) else pytest.mark.stress
+            marks = () if turn == number else pytest.mark.stress
             yield pytest.param(recording, *layout, marks=marks, id=f"{place}-{recording.stem}")
 
 

@@ -167,6 +167,7 @@ def test_vim_in_a_row_takes_input_and_writes_its_file(
     terminal.until(lambda: terminal.has_text("enter type"), "the nav; vim had its Escape")
 
 
+@pytest.mark.stress
 def test_less_in_a_row_pages_and_searches_and_its_exit_is_reported(
     with_row: Callable[..., None], open_dashboard: Callable[[], Terminal], comm_home: Path
 ) -> None:

@@ -16,6 +16,7 @@ from ptyprocess import PtyProcess
 from sot_tui.wake.terminal import TerminalEmulator
 from tests.support.oracles import RESET_SEQUENCE, ScreenCapture, Tmux, capture_screen, text
 from tests.support.programs import require_program
+from tests.support.sweeps import sweep
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -198,7 +199,7 @@ def _no_server_left(socket: Path) -> Iterator[None]:
             subprocess.run(["tmux", "-S", str(socket), "kill-server"], check=False)
 
 
-@pytest.mark.parametrize("name", _CASES)
+@sweep(name=_CASES, in_gate=[("vim",)])
 def test_screen_of_a_program_in_our_terminal_matches_tmux(name: str, tmp_path: Path) -> None:
     case = _CASES[name]
     require_program(case.argv[0])

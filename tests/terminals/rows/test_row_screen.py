@@ -15,7 +15,8 @@ from sot_tui.engine.client import TerminalUnavailable
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
-from tests.support.screens.transports import either_transport, over_both_transports
+from tests.support.screens.transports import either_transport
+from tests.support.sweeps import over_socket_in_gate
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -129,7 +130,7 @@ def logger(path: Path, modes: str = "") -> tuple[str, ...]:
     return (sys.executable, "-I", str(script), modes)
 
 
-@over_both_transports
+@over_socket_in_gate
 async def test_opened_row_echoes_input_and_has_the_size_of_the_panel(comm_home: Path) -> None:
     """Enter opens the row's live screen, and keys then go to the agent."""
     async with rowed(comm_home, *BASH) as one:
@@ -161,6 +162,7 @@ async def test_terminal_of_a_row_stays_when_a_session_joins_or_leaves(comm_home:
             assert not one.says("known")
 
 
+@pytest.mark.stress
 async def test_selection_follows_a_row_when_a_session_joins_or_leaves(comm_home: Path) -> None:
     put_entries(comm_home, anna={}, zoe={})
     async with rowed(comm_home, *BASH, key="") as one:
@@ -310,6 +312,7 @@ async def test_read_only_viewer_sends_no_key_to_the_row(comm_home: Path) -> None
         assert not one.wait_for_text("X")
 
 
+@pytest.mark.stress
 @pytest.mark.parametrize(
     ("command", "keys", "sign"),
     [
@@ -330,6 +333,7 @@ async def test_full_screen_program_works_as_in_any_terminal(
         await one.until_shown(sign)
 
 
+@pytest.mark.stress
 async def test_textual_program_gets_its_button_clicks_and_key_presses(
     comm_home: Path,
 ) -> None:

@@ -132,6 +132,7 @@ async def test_jump_from_a_tile_selects_the_asking_one_and_one_key_returns():
         assert (one.app.screen, typed(one, "api")) == (grid, "ab")
 
 
+@pytest.mark.stress
 async def test_one_key_returns_to_the_tile_after_a_jump_to_the_list():
     async with open_scene(BUSY) as one:
         await press(one, "w", "enter", "a")

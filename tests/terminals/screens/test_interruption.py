@@ -7,6 +7,7 @@ import pytest
 from sot_tui.screens.answers import guards
 from sot_tui.screens.terminals import question
 from tests.support.screens.scenes import click_words, open_scene, press
+from tests.support.sweeps import sweep
 from tests.terminals.screens.test_grid import answers
 from tests.terminals.screens.test_key_order import F12, burst, typed
 from tests.terminals.screens.test_switching import THREE, no_pauses
@@ -25,7 +26,7 @@ async def jump_to_question(monkeypatch, size=(120, 40), reading_secs=0):
         yield one
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 40)], ids=str)
+@pytest.mark.parametrize("size", [(80, 24), pytest.param((120, 40), marks=pytest.mark.stress)], ids=str)
 async def test_words_after_an_answer_run_nothing_and_one_key_goes_back(monkeypatch, size):
     async with jump_to_question(monkeypatch, size) as one:
         assert "- back to typing" in one.screen_text()
@@ -54,7 +55,7 @@ async def test_digit_right_behind_the_jump_does_not_answer(monkeypatch):
         assert not answers(one)
 
 
-@pytest.mark.parametrize("way", ["escape", "f12", "down", "click"])
+@sweep(way=["escape", "f12", "down", "click"], in_gate=[("escape",), ("click",)])
 async def test_list_has_its_keys_again_once_the_user_turns_to_it(monkeypatch, way):
     async with jump_to_question(monkeypatch) as one:
         await (click_words(one, " api ") if way == "click" else press(one, way))

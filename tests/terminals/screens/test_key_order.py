@@ -11,6 +11,7 @@ from sot_tui.screens import key_queue
 from sot_tui.screens.answers import guards
 from sot_tui.screens.terminals import question, reserved_keys
 from tests.support.screens.scenes import Scene, open_scene, press
+from tests.support.sweeps import sweep
 
 F12 = "\x1b[24~"
 BRACKET = "\x1d"
@@ -38,7 +39,7 @@ def typed(one, name):
     )
 
 
-@pytest.mark.parametrize("size", [(50, 20), (120, 40)])
+@sweep(size=[(50, 20), (120, 40)], in_gate=[((50, 20),)])
 async def test_burst_across_terminals_a_filter_and_a_message_gives_each_its_own_keys(size):
     async with open_scene(Slow(TWO), size) as one:
         await burst(one, f"\rqxn\x1b[200~pasted\x1b[201~{BRACKET}j\rcm{F12}/a-\rrnq/\x13")

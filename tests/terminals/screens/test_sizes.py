@@ -39,9 +39,9 @@ def wide_scene(text):
     ("window", "size"),
     [
         ((80, 24), (80, 20)),
-        ((120, 24), (80, 20)),
-        ((120, 40), (80, 36)),
-        ((160, 45), (100, 41)),
+        pytest.param((120, 24), (80, 20), marks=pytest.mark.stress),
+        pytest.param((120, 40), (80, 36), marks=pytest.mark.stress),
+        pytest.param((160, 45), (100, 41), marks=pytest.mark.stress),
         ((200, 60), (120, 50)),
     ],
     ids=str,

@@ -9,6 +9,7 @@ from sot_tui.screens.answers import guards
 from sot_tui.screens.list.focus.terminal_focus import TerminalLeaveDestination
 from sot_tui.screens.widgets import lines
 from tests.support.screens.scenes import Scene, click_words, open_scene, permission_dialog, press, terminal
+from tests.support.sweeps import sweep
 from tests.terminals.screens.test_key_order import BRACKET, F12, Slow, burst, typed
 
 THREE = {"api": "o", "web": "o", "zoo": "o"}
@@ -35,7 +36,7 @@ async def type_to(one, name):
     await press(one, "enter")
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 40)])
+@sweep(size=[(80, 24), (120, 40)], in_gate=[((80, 24),)])
 async def test_two_keys_flip_between_the_last_two_terminals(size):
     async with open_scene(Slow(THREE), size) as one:
         await burst(one, f"\ra{F12}jj\rb{F12}-c{BRACKET}-d{F12}-e")
@@ -76,8 +77,11 @@ async def test_wheel_over_the_list_does_not_take_the_keys_from_the_terminal():
         assert typed(one, "api") == "ab"
 
 
-@pytest.mark.parametrize("way", ["list", "previous", "grid"])
-@pytest.mark.parametrize("is_reported", [True, False])
+@sweep(
+    way=["list", "previous", "grid"],
+    is_reported=[True, False],
+    in_gate=[("list", True), ("previous", False), ("grid", False)],
+)
 async def test_sentences_do_not_answer_a_dialog_that_the_user_has_switched_to(way, is_reported):
     async with open_scene(THREE) as one:
         await burst(one, f"\r{F12}j" + ("w\r" if way == "grid" else "\r"))
