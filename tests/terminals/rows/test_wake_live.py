@@ -233,7 +233,7 @@ async def test_draft_in_the_input_box_is_left_alone_and_the_row_is_woken_once_it
     ("file", "said"),
     [
         ("{home}/.claude.json", '{"editorMode": "vim"}'),
-        ("{home}/.claude/settings.json", '{"editorMode":"vim"}'),
+        pytest.param("{home}/.claude/settings.json", '{"editorMode":"vim"}', marks=pytest.mark.stress),
         ("{project}/.claude/settings.local.json", '{ "editorMode" : "vim" }'),
     ],
 )

@@ -17,6 +17,7 @@ from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.machine import AgentInRow, Machine, machine
 from tests.support.polling import until
 from tests.support.programs import build_shebang
+from tests.support.sweeps import sweep
 
 __all__ = ["machine"]
 pytestmark = [pytest.mark.e2e, pytest.mark.daemon, pytest.mark.timeout(900)]
@@ -130,8 +131,9 @@ def play(machine, seeds):
     return Counter(result.result() for result in results)
 
 
-def test_each_submitted_line_is_one_partys_and_each_message_is_announced_or_flagged(machine):
-    assert play(machine, range(6))["sent"]
+@sweep(seed_count=[3, 6], in_gate=[(3,)])
+def test_each_submitted_line_is_one_partys_and_each_message_is_announced_or_flagged(machine, seed_count):
+    assert play(machine, range(seed_count))["sent"]
 
 
 @pytest.mark.torture
