@@ -95,7 +95,6 @@ def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, ins
     )
 
 
-@pytest.mark.stress
 def test_buttons_and_queued_prompts_survive_replacing_the_daemon(machine, install, claude, monkeypatch):
     machine.write(".local/bin/claude", "#!/bin/sh\nexec cat\n").chmod(0o700)
     with ntfy_server.serving() as server:

@@ -91,7 +91,6 @@ def test_dashboard_that_opens_meanwhile_waits_and_never_calls_a_failed_task_fini
     window.wait_for_text("Its last check failed")
 
 
-@pytest.mark.stress
 @both_lengths
 def test_plan_that_is_confirmed_twice_meanwhile_is_stored_once(night, open_dashboard, secs):
     window = open_dashboard(100, 30)

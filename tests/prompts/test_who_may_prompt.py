@@ -19,7 +19,6 @@ from tests.support.control_client import hello, request
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import until
-from tests.support.sweeps import sweep
 
 pytestmark = pytest.mark.e2e
 
@@ -36,9 +35,7 @@ with socket.socket(socket.AF_UNIX) as line:
 """
 
 
-@sweep(
-    name=["claude", "codex", "gemini", "copilot", "opencode", "pi", "row"], in_gate=[("claude",), ("codex",), ("row",)]
-)
+@pytest.mark.parametrize("name", ["claude", "codex", "gemini", "copilot", "opencode", "pi", "row"])
 def test_agents_command_can_neither_prompt_nor_change_a_queue(machine, busy, name):
     prompt = busy.prompt("the user's")["id"]
     agent = ScriptedProcess(machine, "bash" if name == "row" else name)

@@ -34,7 +34,6 @@ def test_finished_and_merge_say_what_they_leave_out(pair):
     assert "this ran in the home folder of atlas" in pair.merge("--passed", code=1)
 
 
-@pytest.mark.stress
 def test_task_on_the_server_is_shown_and_accepted_from_the_laptop(pair):
     pair.send_project()
     pair.write_list("one", "two")
