@@ -60,8 +60,8 @@ def _connected_figures(folder: Path) -> Iterator[Figure]:
         for server in servers:
             stack.callback(server.kill_processes)
         pane = stack.enter_context(laptop.open_dashboard())
-        # Two agents in five work or wait, so this count means that all machines have connected.
-        pane.wait_for(f"{_MACHINES * AGENTS_PER_MACHINE * 2 // 5} working")
+        # One agent in five works, so this count means that all machines have connected.
+        pane.wait_for(f"{_MACHINES * AGENTS_PER_MACHINE // 5} working")
         pane.drain(_SETTLE_SECS)
         yield from _rest_figures(pane, servers)
         need = partial(_time_remote_need, pane, servers[0], disk, count(1))

@@ -711,7 +711,9 @@ class Play:
         want += [f"{unread} message{'s' * (unread > 1)}"] * bool(unread)
         told = re.split("  +", self.says("#top").strip())
         # These are shown only where they have room and say something new.
-        extras = {f"{sections.count(model.WORKING)} working", *(world.group(handle)[0] for handle in world.entries)}
+        busy = [world.line(handle).state for handle, place in world.sort_keys.items() if place[0] == model.WORKING]
+        extras = {f"{busy.count(state)} {state}" for state in ("working", "waiting")}
+        extras |= {world.group(handle)[0] for handle in world.entries}
         told = [part for part in told if part.casefold() not in extras]
         wrong = [] if told == want else [f"top bar {told}, want {want}"]
         names = {model.NEEDS: "Needs you", model.WORKING: "Working", model.QUIET: "Inactive"}
