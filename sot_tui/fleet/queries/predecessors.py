@@ -52,7 +52,7 @@ def list_candidates(fleet: Fleet, agent: AgentView, answer: str, now: float) -> 
 def list_proposed(fleet: Fleet, agent: AgentView, answer: str, now: float) -> list[Candidate]:
     """Return only the proposed candidates, which is much quicker than to list all."""
     git = fleet.git.get(agent.work_folder)
-    if not answer and not (git and git.conflicts):
+    if not answer and not (git and git.conflicts):  # only these two can give a reason
         return []
     proposed = (other for other in _iter_neighbours(fleet, agent, answer) if other.reason)
     return [other for other in proposed if _is_usable(fleet, agent, other.agent, now)]
