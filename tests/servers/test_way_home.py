@@ -3,7 +3,6 @@
 import json
 import os
 import pty
-import shutil
 
 import pytest
 
@@ -108,7 +107,7 @@ def test_lines_are_free_while_their_machine_is_removed_and_once_their_copy_is_go
     assert "already started as shop/touch-one@big" in preview_here(pair)
     assert "Landed 1 task from big on main" in pair.run("merge", "shop/touch-one@big", "--commit")
 
-    shutil.rmtree(pair.copy)
+    pair.delete_copy()
     assert "can be planned again" in pair.run("--on", "big", "merge", "--passed", code=1)
     preview = preview_here(pair)
     assert (preview.count("already merged"), preview.count("already started")) == (1, 0)
@@ -158,7 +157,7 @@ def test_plan_notices_a_lost_copy_and_a_moved_project_by_itself(pair):
     assert "sotd moved" in pair.plan(code=1)
     pair.project = pair.project.rename(old)
 
-    shutil.rmtree(pair.copy)
+    pair.delete_copy()
     assert "already" not in preview_here(pair)
     pair.send_project()
     pair.plan()

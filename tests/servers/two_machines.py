@@ -1,5 +1,6 @@
 """A laptop with the project `shop`, and the server `atlas`, whose agent runs each task as a shell command."""
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -65,6 +66,11 @@ class TwoMachines:
         assert self.ask("send_project", folder="~/shop")["good"]
         answer = {"check": CHECK}
         assert self.atlas.run_engine_command("save_project_settings", folder=str(self.copy), answer=answer)["good"]
+
+    def delete_copy(self):
+        # The server's daemon may still be writing git objects. A rename takes the whole copy away in one step.
+        doomed = self.copy.rename(self.atlas.folder / "deleted")
+        shutil.rmtree(doomed, ignore_errors=True)
 
     def write_list(self, *names):
         (self.project / "TODO.md").write_text("".join(f"- [ ] touch {name}\n" for name in names))
