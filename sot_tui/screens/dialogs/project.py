@@ -36,9 +36,9 @@ if TYPE_CHECKING:
 
 _FIELDS = {
     "copy": ("Copy", "None. Name ignored files, such as .env"),
-    "setup": ("Set-up", "Installs the dependencies"),
-    "check": ("Check", "Runs the tests"),
-    "teardown": ("Teardown", "Optional; runs before removal"),
+    "setup": ("Set-up", "None. A command that installs packages"),
+    "check": ("Check", "None. A command that runs the tests"),
+    "teardown": ("Teardown", "None. A command to run before removal"),
 }
 _EXPLANATION = "Each worktree gets these files and runs the set-up. Work is merged only if the check passes."
 _TRIAL_POLL_SECS = 2.0

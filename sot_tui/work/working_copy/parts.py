@@ -8,6 +8,7 @@ import re
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work.working_copy.toolchains import LANGUAGES, TOOLCHAINS, ProjectFolder, ProposedCommands
 
+_TOP_FOLDER = "the project's folder"
 _NOT_PARTS = re.compile(
     r"(?:^|/)(?:[._][^/]*|docs?|examples?|samples?|demos?|tests?|testdata|fixtures?|templates?|bench\w*|fuzz|vendor"
     r"|third_party|node_modules)/"
@@ -77,4 +78,4 @@ def list_uncovered_code(root: ProjectFolder, parts: list[ProjectPart]) -> list[s
         is_covered = not language or any(part.language == language and part.holds(name) for part in parts)
         if language and not is_covered and not _NOT_PARTS.search(name):
             folders.setdefault(language, []).append(os.path.dirname(name))
-    return [f"{language} in {os.path.commonpath(paths) or '.'}" for language, paths in sorted(folders.items())]
+    return [f"{language} in {os.path.commonpath(paths) or _TOP_FOLDER}" for language, paths in sorted(folders.items())]

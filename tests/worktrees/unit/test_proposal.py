@@ -250,6 +250,7 @@ def test_step_that_is_unsafe_or_needs_ci_is_not_proposed(read_proposal, files, l
         ({CI: 'on: push\njobs: {test: {steps: [run: "mystery $A \\e[2K"]}}'}, "mystery"),
         ({"pyproject.toml": ""}, "pyproject.toml (no tests found)"),
         ({"lib/a.rb": ""}, "Not checked: Ruby in lib"),
+        ({"a.rb": ""}, "Not checked: Ruby in the project's folder"),
     ],
 )
 @pytest.mark.guard
