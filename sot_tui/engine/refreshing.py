@@ -7,6 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.git.status import GitStatusService
@@ -44,5 +45,6 @@ async def refresh_fleet(core: EngineCore, changed_folders: Collection[str]) -> N
             # The deadline must not cut off a save.
             await asyncio.shield(core.get(VersionTracker).read_now(changed_folders))
             await core.get(OutcomeTracker).notice_missing_folders()
+            await core.get(MergedTaskTracker).forget_undone(changed_folders)
             await checks.look_again(changed_folders)
             await asyncio.shield(core.get(ExchangeWatch).examine(changed_folders))

@@ -66,13 +66,13 @@ async def test_absence_survives_a_restart_and_is_not_replaced_by_a_minute_in_whi
         await cancel_and_wait(service)
 
 
-def record_tasks(engine, *changes):
+def record_tasks(engine, *changes, folder=FOLDER):
     """Record tasks that we have landed from the agent's folder, with these changes. Return the repository."""
     repository = os.path.realpath(engine.core.environ["XDG_STATE_HOME"])
     os.makedirs(repository, exist_ok=True)
     with edit_task_records(repository) as editor:
-        folder = editor.records.to_stored_folder(FOLDER)
-        landed = TaskRecord("", Outcome.LANDED, NOW, folder, result="c2" * 20, is_own_landing=True)
+        stored = editor.records.to_stored_folder(folder)
+        landed = TaskRecord("", Outcome.LANDED, NOW, stored, result="c2" * 20, is_own_landing=True)
         editor.save(*(landed._replace(id=make_id(), **change) for change in changes))
     return repository
 
@@ -93,6 +93,17 @@ async def test_removed_task_counts_as_merged_only_if_its_latest_work_was(engine,
         engine.show(rows={})
     await tracker.update()
     assert list(engine.core.fleet.merged_tasks) == [AGENT] * is_counted
+
+
+@pytest.mark.parametrize(("tasks", "is_kept"), [([OPEN], False), ([{}, OPEN], True), ([], True)])
+async def test_merged_task_is_forgotten_after_an_undo_but_not_when_another_takes_its_folder(
+    engine, tmp_path, tasks, is_kept
+):
+    repository = record_tasks(engine, *tasks, folder=str(tmp_path))
+    task = MergedTask("tax", "claude", str(tmp_path), PASS._replace(repository=repository), 0.0, "c2" * 20)
+    engine.show(merged_tasks={"tax": task})
+    await MergedTaskTracker(engine.core).forget_undone()
+    assert list(engine.core.fleet.merged_tasks) == ["tax"] * is_kept
 
 
 async def test_merged_task_keeps_its_conversation_although_its_agent_ends_before_it_is_removed(engine):

@@ -129,7 +129,7 @@ def test_long_pause_at_an_open_dashboard_is_an_absence_until_the_next_key():
 
 
 @pytest.mark.stress
-def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_only_removed(
+def test_summary_counts_a_merged_agent_until_an_undo_but_not_one_that_was_only_removed(
     project, shop, machine, open_dashboard
 ):
     names = ("landed", "dropped", "kept")
@@ -157,6 +157,9 @@ def test_summary_counts_a_merged_agent_after_its_removal_but_not_one_that_was_on
     window.press("Home")
     window.wait_for_text("1 merged")
     window.until(lambda: re.search("wt-landed +landed", window.text()), "its line")
+
+    project.run("merge", "--undo", "--yes")
+    window.wait_for_text_gone("1 merged")
 
 
 def test_summary_has_the_cost_of_merged_tasks_unless_they_were_undone_or_finished_at_another_time():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -13,6 +14,8 @@ from sot_tui.fleet.merges import MergedTask
 from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.roster import Roster
 
@@ -40,6 +43,16 @@ class MergedTaskTracker:
             if roster is not self._roster:
                 await self._publish_merged_tasks()
                 self._roster = roster
+
+    async def forget_undone(self, folders: Collection[str] | None = None) -> None:
+        """Forget the tasks whose landing a command has undone without this engine. `folders` limits the search."""
+        core = self._core
+        async with self._updating:
+            tasks = core.fleet.merged_tasks
+            suspects = {key: task for key, task in tasks.items() if folders is None or task.folder in folders}
+            if suspects and (undone := await core.pool.run(_list_undone, suspects)):
+                kept = {key: task for key, task in core.fleet.merged_tasks.items() if key not in undone}
+                core.update_fleet(merged_tasks=kept)
 
     async def _publish_merged_tasks(self) -> None:
         core = self._core
@@ -69,6 +82,19 @@ class MergedTaskTracker:
             if commit := await core.pool.run(_find_landing, task):
                 tasks = {**core.fleet.merged_tasks, agent_id: task._replace(commit=commit)}
                 core.update_fleet(merged_tasks=dict(list(tasks.items())[-MAX_TASKS:]))
+
+
+def _list_undone(tasks: Mapping[str, MergedTask]) -> list[str]:
+    """Return the keys of the tasks whose worktree is back, and whose record no longer names their landing."""
+    undone = []
+    for key, task in tasks.items():
+        if os.path.isdir(task.folder):
+            with suppress(SotError):
+                records = read_task_records(task.check.repository).list_in_folder(task.folder)
+                # A later task may have taken the folder, so the newest record alone does not tell.
+                if records and all(record.result != task.commit for record in records):
+                    undone.append(key)
+    return undone
 
 
 def _find_landing(task: MergedTask) -> str | None:

@@ -191,6 +191,7 @@ class CheckService:
         await store.load()
         if store.records and not core.fleet.checks:
             core.update_fleet(checks={key: _as_unconfirmed(record.check) for key, record in store.records.items()})
+        await self._merged.forget_undone()
         await core.get(TurnCounter).load()
         await core.get(MessageFolderScanner).first_scan_done.wait()
         await core.get(TerminalServices).checked.wait()
