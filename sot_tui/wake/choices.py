@@ -73,8 +73,8 @@ class ParsedDialog(NamedTuple):
     """The text without its frame, and without empty lines at either end."""
     labels: tuple[str, ...]
     method: OptionSelectionMethod
-    focused: int = 0
-    """The 0-based index of the option that Enter would select."""
+    focused: int | None = 0
+    """The 0-based index of the option that Enter would select. None until an arrow key has picked one."""
     body: tuple[str, ...] = ()
     """The lines above the options, which do not change when the selection moves."""
     numbered: bool = False
@@ -125,7 +125,8 @@ class ParsedDialog(NamedTuple):
         if choice == self.focused:
             return ("space" if self.space_ticks else "enter"), True
         back, forth = ("up", "down") if self.method is OptionSelectionMethod.DOWN else ("left", "right")
-        return (forth if choice > self.focused else back), False
+        # Without a selection, one arrow goes to the first option and the other to the last.
+        return (forth if choice > (self.focused or 0) else back), False
 
 
 def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
@@ -139,7 +140,11 @@ def parse_dialog(screen: ScreenSnapshot) -> ParsedDialog | None:
     # A dialog without a menu has no lines here. It names its keys, or has a row of buttons.
     below = frame.lines[frame.options :]
     if below:
-        offer = _parse_numbered_options(below) or _parse_unnumbered_options(below, screen.columns)
+        offer = (
+            _parse_numbered_options(below)
+            or _parse_unnumbered_options(below, screen.columns)
+            or _parse_options_without_selection(below, screen.columns)
+        )
     else:
         offer = _parse_options_from_key_hints(frame.lines) or _parse_dialog_buttons(screen, texts)
     if offer is None:
@@ -238,6 +243,14 @@ def _parse_unnumbered_options(lines: Sequence[str], columns: int) -> ParsedDialo
             labels.append(line[mark.end() :])
         columns_left = columns - len(line)
     return ParsedDialog((), tuple(labels), OptionSelectionMethod.DOWN, focused)
+
+
+def _parse_options_without_selection(lines: Sequence[str], columns: int) -> ParsedDialog | None:
+    """Parse a menu whose first option is marked `↑` and whose last `↓`, until one of those keys is pressed."""
+    marks = {"↑": "❯", "↓": " "}
+    as_if_selected = [dialog.ARROW_OPTION.sub(lambda match: f"{match[1]}{marks[match[2]]} ", line) for line in lines]
+    offer = _parse_unnumbered_options(as_if_selected, columns)
+    return offer._replace(focused=None) if offer else None
 
 
 def _parse_options_from_key_hints(lines: Sequence[str]) -> ParsedDialog | None:

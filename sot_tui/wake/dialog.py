@@ -90,7 +90,7 @@ class DialogLines(NamedTuple):
     options: int
     """The index of the first option's line; `len(lines)` if there is none."""
     has_menu: bool
-    """Whether one option is selected and there is at least one other."""
+    """Whether it has a list of at least two options."""
     partial: bool = False
     """Part of the dialog may be off screen, although it shows no truncation note."""
     is_horizontal: bool = False
@@ -105,6 +105,10 @@ _HINT = re.compile(r"[Ee]nter to |[Ee]sc to |ctrl\+g to edit|\(esc\)")
 """A dialog's key hint, such as `Esc to cancel`."""
 _KEY_HINTS = re.compile(r"[Ee]nter to .*[Ee]sc to ")
 """Matches the last line of a dialog that is answered with named keys instead of options."""
+ARROW_OPTION = re.compile(r"^( *)([↑↓]) (?=\D)")
+"""An option of a menu in which nothing is selected yet, with the key that selects it, such as `↑ No, exit`."""
+_ARROWS_CHOOSE = "↑/↓ to choose"
+"""The key hint of such a menu."""
 _TRUNCATED = re.compile(r" *↑ \d+ more lines?$")
 """Matches the note in a dialog that is taller than the screen."""
 _TABS = re.compile(r"^ *(?:(?:← +)?[☐☒✔] |Ask ·)")
@@ -211,12 +215,8 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogLine
     end = len(lines)
     rules = [row for row in range(end) if is_horizontal_rule(lines[row], columns) or lines[row] == "▔" * columns]
     marked = next((row for row in range(end - 1, -1, -1) if _MARKED.match(lines[row])), None)
-    # No option is selected below the last rule, so this can only be a dialog that names its keys.
     if marked is None or (rules and marked < rules[-1] and not _has_option_below_divider(lines, rules[-1])):
-        if not rules or not _KEY_HINTS.search(join_last_paragraph(lines)):
-            return None
-        inside = tuple(lines[rules[-1] + 1 : end])
-        return DialogLines(inside, len(inside), has_menu=False)
+        return _find_dialog_without_selection(tuple(lines[rules[-1] + 1 : end])) if rules else None
     first = _find_first_option(lines, marked)
     above = [row for row in rules if row < first]
     top = above[-1] + 1 if above else 0
@@ -234,6 +234,17 @@ def _find_dialog_below_divider(lines: Sequence[str], columns: int) -> DialogLine
         return None
     count = sum(_is_option_line(lines, row, marked) for row in range(first, end))
     return DialogLines(inside, first - top, has_menu=count > 1, partial=not above)
+
+
+def _find_dialog_without_selection(inside: tuple[str, ...]) -> DialogLines | None:
+    """Find a dialog in the lines below the last rule: one that names its keys, or a menu that waits for an arrow."""
+    hints = join_last_paragraph(inside)
+    if _KEY_HINTS.search(hints):
+        return DialogLines(inside, len(inside), has_menu=False)
+    options = [row for row, line in enumerate(inside) if ARROW_OPTION.match(line)]
+    if len(options) > 1 and hints.startswith(_ARROWS_CHOOSE):
+        return DialogLines(inside, options[-2], has_menu=True)
+    return None
 
 
 def join_last_paragraph(lines: Sequence[str]) -> str:

@@ -46,6 +46,8 @@ def test_recorded_dialog_can_be_answered_and_is_cut_only_on_a_small_screen(file)
         ("recordings/claude-2.1.358-plan-approval-80x24", 1, "Yes, manually approve edits", ("2", True)),
         ("recordings/claude-2.1.358-auto-mode-check-dialog-120x40", 0, "stay in auto mode", ("enter", True)),
         ("recordings/claude-2.1.358-auto-mode-check-dialog-120x40", 2, "cancel", ("escape", True)),
+        ("recordings/claude-2.1.359-trust-dialog-80x24", 0, "No, exit", ("up", False)),
+        ("recordings/claude-2.1.359-trust-dialog-80x24", 1, "Yes, I trust this folder", ("down", False)),
         ("recordings/codex-0.171.0-approval-command-80x24", 0, "Yes, proceed (y)", ("1", True)),
         ("recordings/codex-0.177.3-trust-dialog-80x24", 0, "Trust and continue", ("enter", True)),
         ("dialogs/gemini", 0, "Allow once", ("1", True)),
