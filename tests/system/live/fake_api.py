@@ -69,7 +69,7 @@ class FakeModelApi:
         """Another text for each conversation that contains its key."""
         self.request_times: list[float] = []
         self.replies_allowed = threading.Event()
-        """Clear this to hold back replies."""
+        """Clear this to hold back replies, and the rest of a slow one."""
         self.replies_allowed.set()
         self.plan = plan = UsagePlan()
         self.outage = ""
@@ -143,7 +143,7 @@ class FakeModelApi:
                 self.end_headers()
                 if slow:
                     streaming.set()
-                _send(self.wfile, events, slow)
+                _send(self.wfile, events, slow, api.replies_allowed)
                 if slow:
                     streaming.clear()
 
@@ -193,13 +193,15 @@ def _events(
     return _codex_events(call, reply) if kind == "responses" else _gemini_events(call, reply)
 
 
-def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float) -> None:
+def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float, may_go_on: threading.Event) -> None:
     with suppress(ConnectionError):  # the agent was interrupted and has disconnected
         for event in events:
             name = f"event: {event['type']}\n" if "type" in event else ""
             file.write(f"{name}data: {json.dumps(event)}\n\n".encode())
             file.flush()
-            time.sleep(pause_s)
+            if pause_s:
+                time.sleep(pause_s)
+                may_go_on.wait()
 
 
 def _choose_reply(

@@ -14,7 +14,7 @@ import pytest
 from tests.support.polling import until
 from tests.system.live.fake_api import SLOW_PROMPT
 from tests.system.live.test_answers_live import both, command, everywhere, is_quiet
-from tests.system.live.test_notices_live import ESC, at_rest, notices
+from tests.system.live.test_notices_live import ESC, QUIET_SECS, at_rest, notices
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(3600)]
 TIMES = int(os.environ.get("SOT_TEST_ROUNDS", "1"))
@@ -55,7 +55,7 @@ def test_one_of_two_simultaneous_answers_counts_and_none_reaches_the_next_reques
 
 
 class Day:
-    """What happens to one session while mail comes; each step ends at rest, with one notice more."""
+    """What happens to one session while mail comes; each step ends at rest, after the notices for one batch."""
 
     def __init__(self, machine, one, agent):
         self.machine = machine
@@ -63,9 +63,11 @@ class Day:
         self.agent = agent
         self.waits = []
         self.told = 0
+        # This model never polls, so Codex's notice within a turn is followed by one after it.
+        self.notices_if_busy = 2 if agent == "codex" else 1
 
-    def heard(self):
-        self.told += 1
+    def heard(self, count=1):
+        self.told += count
         until(lambda: notices(self.one) >= self.told, self.one.text)
         until(lambda: not self.machine.entry().get("floor"), self.one.text)
         at_rest(self.one)
@@ -92,11 +94,10 @@ class Day:
         self.one.submit_prompt("make one")
         need = self.one.wait_for_request()
         count = self.burst()
-        time.sleep(1)
         assert self.machine.run_engine_command("answer_need", id=need["id"], numbers=[1])["good"], (
             "its dialog was answered"
         )
-        self.heard()
+        self.heard(self.notices_if_busy)
         return count
 
     def turn(self):
@@ -105,21 +106,23 @@ class Day:
         until(lambda: self.machine.entry().get("floor"))
         count = self.burst()
         self.one.api.replies_allowed.set()
-        self.heard()
+        self.heard(self.notices_if_busy)
         return count
 
     def escape(self):
         self.one.api.streaming.clear()
         self.one.submit_prompt(SLOW_PROMPT)
         until(self.one.api.streaming.is_set)
+        self.one.api.replies_allowed.clear()
         count = self.burst()
         self.one.type(ESC)
         at_rest(self.one)
+        self.one.api.replies_allowed.set()
         time.sleep(2.5)
         assert notices(self.one) == self.told, "a turn began after an Esc"
         self.one.type("\x15")
         self.one.submit_prompt("go on")
-        self.heard()
+        self.heard(self.notices_if_busy)
         return count
 
     def clear(self, words="/clear"):
@@ -147,6 +150,7 @@ class Day:
     def burst(self):
         for _ in range(6):
             self.machine.send_mail()
+        time.sleep(QUIET_SECS)  # so that a notice within the turn does not race with its end
         return 6
 
 
