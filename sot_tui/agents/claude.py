@@ -5,7 +5,7 @@ from sot_tui.agents.report import NO_NETWORK, RETRYING
 
 ASK_TOOL = "AskUserQuestion"
 
-_FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵]+ %s on\b[^─]*\Z"
+_FOOTER = r"─\n(?:[^─\n]*\n){0,5} *[⏸⏵►]+ %s on\b[^─]*\Z"
 """The mode is shown below the input box, after the user's status line."""
 
 _SPINNER = r"^[·✢✳✶✻✽*] "

@@ -56,7 +56,7 @@ class Claude:
         self.wait_until_idle()
 
     def mode(self):
-        return until(lambda: re.search(r"[⏸⏵] (.+?) on\b", self.terminal.text()), self.terminal.text)[1]
+        return until(lambda: re.search(r"[⏸⏵►] (.+?) on\b", self.terminal.text()), self.terminal.text)[1]
 
     def switch_to(self, wanted):
         while (mode := self.mode()) != wanted:

@@ -145,6 +145,7 @@ def test_resume_keeps_the_conversations_mode_if_the_agent_file_sets_a_mode_and_p
     ("agent", "lines", "mode"),
     [
         ("claude", ["───", "❯", "───", "  my status line", "  ⏸ plan mode on (shift+tab to cycle)"], "plan"),
+        ("claude", ["───", "❯", "───", "  ►► auto mode on (shift+tab to cycle)"], "auto"),
         ("claude", ["───", "  ⏵⏵ auto mode on", "───", "❯", "───"], None),
         ("gemini", ["───", " auto-accept edits Shift+Tab to plan", "▄▄▄", " >   Type", "▀▀▀", " ~/src"], "auto_edit"),
         ("gemini", [" YOLO Ctrl+Y", "▄▄▄", " > hi", "▀▀▀", " Shift+Tab to accept edits", "▄▄▄", " > a"], "default"),
