@@ -222,9 +222,10 @@ def mcp_tool(claude, number):
     return ToolCall(f"mcp__shop__make{number}", {}), (claude.machine.project / f"make{number}").exists
 
 
-def plan(claude, _number):
+def plan(claude, number):
     claude.run(ToolCall("EnterPlanMode", {}))
-    claude.machine.write(re.findall(r"\.claude/plans/[\w-]+\.md", json.dumps(claude.turns()[-1]))[-1], "# Tax\n\n- add")
+    path = re.findall(r"\.claude/plans/[\w-]+\.md", json.dumps(claude.turns()[-1]))[-1]
+    claude.machine.write(path, f"Plan {number}\n# Tax\n\n- add")  # it does not ask about the same plan twice
     approvals = claude.api.count_in_last_turn("approved your plan")
     return ToolCall("ExitPlanMode", {}), lambda: claude.api.count_in_last_turn("approved your plan") > approvals
 

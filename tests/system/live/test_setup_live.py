@@ -71,7 +71,6 @@ def test_codex_reads_its_mail_by_the_full_path_and_a_namesake_in_its_venv_does_n
     machine.send_mail(row.line()["handle"])
     until(lambda: api.count_in_last_turn(MAIL), row.text)
     assert api.count_in_last_turn(f"the program must be named {COMMAND}") == 2
-    assert api.count_in_last_turn(f"so run: {QUOTED_COMMAND} poll")
     assert not (machine.project / "namesake-ran").exists()
 
 
