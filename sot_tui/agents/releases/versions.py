@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
 
 TESTED = {
-    "claude": "2.1.358",
+    "claude": "2.1.359",
     "codex": "0.177.4",
     "gemini": "0.72.0",
     "copilot": "1.0.102",
