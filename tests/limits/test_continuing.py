@@ -91,6 +91,13 @@ async def test_continue_requested_for_the_reset_waits_for_it(engine):
     assert (engine.route.sent, engine.queue.continuation.at) == ([], EPOCH + 600 + RESET_MARGIN_SECS)
 
 
+async def test_retry_becomes_a_wait_for_the_reset_once_that_is_known(engine):
+    engine.show_limit(600)
+    await engine.prompts.send_continue(engine.agent.id, Continuation(EPOCH + 15, SESSION.id, 1, MAX_RETRIES))
+    await sleep(1)
+    assert engine.queue.continuation == Continuation(EPOCH + 600 + RESET_MARGIN_SECS, SESSION.id)
+
+
 async def test_second_continue_is_not_queued_for_an_interrupted_turn(engine):
     engine.show(interrupted_at=EPOCH - 60)
     engine.route.report(busy=True)

@@ -399,10 +399,11 @@ def _follow_reset(agent: AgentView, prompt: StoredPrompt, now: float) -> StoredP
     It may have been queued before the agent's log gave the exact time. After a reboot, only the stored time is known.
     """
     status = agent.status(now)
-    if prompt.continuation is None or status.reported is not State.LIMITED:
+    reset = status.until + RESET_MARGIN_SECS
+    if prompt.continuation is None or status.reported is not State.LIMITED or reset <= prompt.continuation.at:
         return prompt
-    due_at = max(prompt.continuation.at, status.until + RESET_MARGIN_SECS)
-    return prompt._replace(continuation=prompt.continuation._replace(at=due_at))
+    # It now waits for the reset, and must not be listed as a retry.
+    return prompt._replace(continuation=prompt.continuation._replace(at=reset, retry=0, max_retries=0))
 
 
 def _explain_delay(agent: AgentView, prompt: StoredPrompt, now: float) -> str:

@@ -105,14 +105,14 @@ class Day:
         self.reply_with("[sot-comm]", "sot-tui poll" if self.agent == "codex" else "comm-poll.sh")
         self.machine.send_mail(self.handle)
         self.wait(lambda: self.has_heard("numbers please"))
-        if self.agent == "codex":  # only its hooks tell a turn for mail from another, and they are not installed
-            self.read_result()
         time.sleep(5)
         self.row.wait_for_state("idle")
 
     def draft(self):
         self.row.type("half a thought")
         self.row.wait_for_text("half a thought")
+        if self.agent == "claude":  # its hook brings the notice at once, in a message that matches no prompt
+            self.api.script.append(self.api.calls["[sot-comm]"])
         self.machine.send_mail(self.handle)
         time.sleep(10)
         assert "half a thought" in self.row.text()

@@ -82,6 +82,7 @@ def test_fix_is_merged_after_the_work_is_reviewed_pruned_and_fixed(machine, star
     terminal = open_dashboard(120, 40)
     walk(terminal, ("f changes", "*"), ("Who should review", "Right", "Enter"), ("2 findings", "f"))
     assert all(apis[OTHER[kind]].count_in_last_turn(text) for text in ("add the tax", "+rate = 91"))
+    terminal.wait_for_text("high · line 1")  # a finding that was never painted cannot be kept
     walk(terminal, ("enter keep", "g", "]", "Enter"), ("1 finding:", "D"))
     terminal.wait_for_text_gone("Rename it")
     terminal.press("C-s")
