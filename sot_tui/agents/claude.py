@@ -46,6 +46,7 @@ TABLE = AgentDefinition(
         ("permission", r"\A(?:Bash command|(?:Edit|Create|Overwrite|Read) file|Tool use)"),
         ("plan", r"\AReady to code\?"),
         ("trust", r"Accessing workspace|Do you trust|Trust this folder\?|Quick safety check|Bypass Permissions mode"),
+        ("trust", r"\ATrust this repository\b"),
         ("api-key", r"custom API key|use this API key"),
         ("mcp", r"MCP servers?\b"),
         ("auto-mode", r"^Auto mode(?!.*needs your approval)|[Ee]nable auto mode"),

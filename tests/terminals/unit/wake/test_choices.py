@@ -62,6 +62,13 @@ def test_chosen_answer_uses_the_key_that_the_dialog_offers(file, choice, label, 
     assert moment.waiting is not None
 
 
+def test_menu_without_a_selection_needs_its_key_hint():
+    menu = (RULE, " Trust this repository?", "", " ↑ No, exit", " ↓ Yes, I trust this repository", "")
+    offer = offered(*menu, " ↑/↓ to choose · esc to cancel")
+    assert (offer.kind, offer.labels, offer.focused) == ("trust", ("No, exit", "Yes, I trust this repository"), None)
+    assert offered(*menu, " Which do you prefer?") is None
+
+
 @pytest.mark.parametrize("agent", ["claude", "codex", "opencode"])
 def test_dialog_that_the_agent_has_no_room_for_is_known_to_be_cut(agent):
     moment = end_of(f"dialogs/{agent}-tall.cast")
