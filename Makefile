@@ -1,4 +1,4 @@
-# Run `make` to list the targets. A fresh machine needs git, make and Python 3.11 or newer.
+# Run `make` to list the targets. A fresh machine needs git, make and Python 3.15 or newer.
 # To choose the Python, add PYTHON=/path/to/python.
 
 VENV := .venv

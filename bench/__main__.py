@@ -19,7 +19,7 @@ import time
 import traceback
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from bench.shared import table
 from bench.shared.measure import chain_independent_figures, measure_figure
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
     from bench.shared.measure import Figure
 
-_T = TypeVar("_T")
 _MODULES = {module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])} - {"__main__", "shared"}
 _PARTS = list(dict.fromkeys([*table.HEADLINES.values(), *sorted(_MODULES)]))
 _RESULTS_PAGE = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
@@ -100,7 +99,7 @@ def _load_figures(name: str, folder: Path) -> Iterator[Figure]:
     yield from importlib.import_module(f"bench.{name}").figures(folder)
 
 
-def _call_with_timeout(work: Callable[[], _T]) -> _T:
+def _call_with_timeout[T](work: Callable[[], T]) -> T:
     def raise_timeout(*_: object) -> None:
         raise _BenchmarkTimeoutError(f"timed out after {_TIMEOUT_SECS} s")
 

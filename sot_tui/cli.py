@@ -325,7 +325,7 @@ def _upgrade_daemon() -> str | None:
         home = get_current_comm_home()
         if not versions.is_engine_outdated_or_upgrading(home, os.environ):
             return None
-    except (OSError, SotError):
+    except OSError, SotError:
         return None  # no engine has run yet, or the verb reports what is wrong
     from sot_tui.engine.daemon import restart
 

@@ -21,12 +21,11 @@ import time
 from abc import ABC, abstractmethod
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from demo_records import RolloutWriter, TranscriptWriter
 
-Writer = TypeVar("Writer", "TranscriptWriter", "RolloutWriter")
 
 HOST = "box"
 USER_ADDRESS = f"operator-{HOST}"
@@ -88,7 +87,7 @@ def _shorten(text: str, reserved_cells: int) -> str:
     return line if len(line) <= width else f"{line[: width - 1]}…"
 
 
-class SimulatedAgent(ABC, Generic[Writer]):
+class SimulatedAgent[Writer: (TranscriptWriter, RolloutWriter)](ABC):
     """A simulated agent. Its screen is a log with a footer that is redrawn."""
 
     name: str
@@ -129,7 +128,7 @@ class SimulatedAgent(ABC, Generic[Writer]):
         """Take what was typed into the input box."""
         self.prompts.append(prompt)
 
-    def fetch_prompts(self) -> None:
+    def fetch_prompts(self) -> None:  # noqa: B027  (most agents have no other way)
         """Take the prompts that have come in another way."""
 
     # -- the terminal --------------------------------------------------------------------------------------------------

@@ -286,5 +286,5 @@ if __name__ == "__main__":
     tty.setcbreak(0)
     try:
         main()
-    except (KeyboardInterrupt, FileNotFoundError):  # the demo's folder is gone
+    except KeyboardInterrupt, FileNotFoundError:  # the demo's folder is gone
         sys.exit(0)

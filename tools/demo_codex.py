@@ -93,5 +93,5 @@ def main() -> None:
 if __name__ == "__main__":
     try:
         main()
-    except (KeyboardInterrupt, FileNotFoundError, ConnectionError):  # the demo's folder or the server is gone
+    except KeyboardInterrupt, FileNotFoundError, ConnectionError:  # the demo's folder or the server is gone
         sys.exit(0)

@@ -29,13 +29,12 @@ from sot_tui.work.working_copy import approval
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
     from pathlib import Path
-    from typing import TypeAlias
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import LocalEngine
 
-    DemoCommand: TypeAlias = CreateRow | PlanTasks
-    CommandSender: TypeAlias = Callable[[DemoCommand], Awaitable[None]]
+    type DemoCommand = CreateRow | PlanTasks
+    type CommandSender = Callable[[DemoCommand], Awaitable[None]]
     """Runs a command, and raises RefusedError if it fails."""
 
 POLL_SECS = 0.05

@@ -20,7 +20,7 @@ from sot_tui.agents.definition import AgentDefinition
 from sot_tui.agents.releases.versions import TESTED
 
 AGENTS = catalog.BUILT_IN | {"qwen": AgentDefinition("qwen", "Qwen Code", "qwen", package="@qwen-code/qwen-code")}
-MIN_NODE_VERSION = 22
+MIN_NODE_VERSION = 26
 NTFY_PACKAGE = "ntfy>=2.16"
 """The first version with sequence ids."""
 
@@ -53,7 +53,7 @@ def main(arguments: list[str]) -> int:
         if pinned and version != known:
             return 1
     if not pinned and int(re.split(r"\D", _read_version("node"))[0] or 0) < MIN_NODE_VERSION:
-        print(f"pi needs Node.js {MIN_NODE_VERSION} or newer on the PATH, so its tests will fail", flush=True)
+        print(f"The live tests need Node.js {MIN_NODE_VERSION} or newer on the PATH, so some may fail", flush=True)
     pytest_arguments = [argument for argument in arguments if argument != "--pinned"]
     command = [
         sys.executable,

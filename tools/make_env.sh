@@ -11,7 +11,7 @@ shift
 
 # Prefer the system's Python: it is built with optimisations, and starts a hook in two thirds of the time that
 # a version manager's build needs.
-candidates="/usr/bin/python3 python3.11 python3.12 python3.13 python3.14 python3.15 python3"
+candidates="/usr/bin/python3 python3.15 python3"
 
 fail() {
   echo "$1" >&2
@@ -27,7 +27,7 @@ read_version() {
 }
 
 is_new_enough() {
-  succeeds "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))'
+  succeeds "$1" -c 'import sys; sys.exit(sys.version_info < (3, 15))'
 }
 
 # Print the first of these programs that can create the environment, or fail with the reason why none can.
@@ -54,7 +54,7 @@ choose_python() {
   if [ -n "$too_old" ]; then
     problem="$too_old is $(read_version "$too_old")"
   fi
-  fail "sot-tui needs Python 3.11 or newer, but $problem; install one, or name it with PYTHON=/path/to/python."
+  fail "sot-tui needs Python 3.15 or newer, but $problem; install one, or name it with PYTHON=/path/to/python."
 }
 
 # An interrupted attempt leaves an environment without pip, and the scripts of a moved one name its old path.

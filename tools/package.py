@@ -18,13 +18,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 # An installer runs these hooks before it reads `requires-python`. On an old Python they must get far enough for it
 # to say which version is needed, instead of failing with a traceback from our source.
-IS_SUPPORTED_PYTHON = sys.version_info >= (3, 11)
+IS_SUPPORTED_PYTHON = sys.version_info >= (3, 15)
 if IS_SUPPORTED_PYTHON:
     from sot_tui.base import about
     from sot_tui.manual import completion, man
 
 _INSTALLATION = """
-It needs Python 3.11 or newer on Linux or macOS. Install it and open the dashboard:
+It needs Python 3.15 or newer on Linux or macOS. Install it and open the dashboard:
 
     pipx install sot-tui    # or: uv tool install sot-tui
     sot-tui                 # in your project

@@ -45,9 +45,9 @@ jobs:
       matrix:
         include:
           # A framework build, which replaces argv[0].
-          - { source: homebrew, python: "3.13" }
-          # A standalone build, and the oldest version: it has no os.waitid.
-          - { source: uv, python: "3.11" }
+          - { source: homebrew, python: "3.15" }
+          # A standalone build.
+          - { source: uv, python: "3.15" }
     env:
       VERSION: ${{ matrix.python }}
     steps:

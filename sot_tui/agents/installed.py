@@ -50,5 +50,5 @@ def is_executable(path: str) -> bool:
         if not path.startswith("/"):
             return False
         return stat.S_ISREG(os.stat(path).st_mode) and os.access(path, os.X_OK)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False

@@ -89,5 +89,5 @@ def parse_usage_limit_reset_time(message: str, sent_at: float) -> float:
         if reset.timestamp() < sent_at - (_HALF_YEAR_SECS if month else _JUST_PAST_SECS):
             reset = reset.replace(year=reset.year + 1) if month else reset + timedelta(days=1)
         return reset.timestamp()
-    except (ValueError, LookupError, OSError, OverflowError):
+    except ValueError, LookupError, OSError, OverflowError:
         return 0.0

@@ -102,7 +102,7 @@ def list_claude_option_settings(agent: AgentInProject) -> Iterator[dict[str, Any
         # The option's value is either JSON or the path of a file.
         try:
             yield dict(json.loads(option.value))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             yield load_settings(os.path.join(agent.originals[-1], expand_home(option.value, agent.environ)))
 
 

@@ -187,7 +187,7 @@ def _extract_codex_answer(output: bytes) -> object:
 def _parse_json(text: str | bytes) -> object:
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

@@ -79,7 +79,7 @@ def run_git(root: str, *args: str) -> str:
         result = subprocess.run(
             command, cwd=root, env=environ, stdin=subprocess.DEVNULL, capture_output=True, check=True
         )
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
     return os.fsdecode(result.stdout).strip()
 
@@ -88,7 +88,7 @@ def _read_text_file(path: str) -> str:
     try:
         with open(path, "rb") as file:
             return os.fsdecode(file.read()).strip()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

@@ -312,7 +312,7 @@ class SettingsFile:
     def _read_file_fingerprint(self) -> tuple[int, ...]:
         try:
             info = Disk().stat_following_links(paths.settings_file(self._environ))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return ()
         return info.st_ino, info.st_size, info.st_mtime_ns, info.st_ctime_ns
 
@@ -391,7 +391,7 @@ def format_line_number_of_toml_key(path: str, disk: Disk | None, *keys: str) -> 
     """
     try:
         text = text_encoding.decode_text((disk or Disk()).read_with_size_limit(path, MAX_FILE_BYTES))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     lines = re.split(r"\r\n|\r|\n", text.lower().replace("-", "_"))
     wanted = ".".join(keys).lower().replace("-", "_").replace(" ", "")

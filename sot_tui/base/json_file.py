@@ -18,12 +18,10 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
-    from typing import Any, TypeVar
+    from typing import Any
 
     from sot_tui.base.disk import Disk
 
-    T = TypeVar("T")
-    D = TypeVar("D")
 
 KEY = "format"
 FORMAT = 1
@@ -59,7 +57,7 @@ class JsonFile(NamedTuple):
     path: str
     max_bytes: int = 1 << 23
 
-    def read(self, parse: Callable[[dict[str, Any]], T]) -> T:
+    def read[T](self, parse: Callable[[dict[str, Any]], T]) -> T:
         """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
             fields = jsonline.decode_object(self.disk.read_with_size_limit(self.path, self.max_bytes))
@@ -69,7 +67,7 @@ class JsonFile(NamedTuple):
         except (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
             raise DamagedFileError(errno.EBADMSG, "it is damaged") from error
 
-    def read_or_default(self, parse: Callable[[dict[str, Any]], T], fallback: D) -> T | D:
+    def read_or_default[D, T](self, parse: Callable[[dict[str, Any]], T], fallback: D) -> T | D:
         """Read the file, or return `fallback` on any failure. For caches and data whose loss is harmless."""
         try:
             return self.read(parse)
@@ -80,7 +78,7 @@ class JsonFile(NamedTuple):
         """Return the file's unparsed fields, or an empty dict on any failure."""
         return self.read_or_default(lambda fields: fields, {})
 
-    def read_or_default_only_if_missing(
+    def read_or_default_only_if_missing[D, T](
         self, parse: Callable[[dict[str, Any]], T], missing: D, advice: str = ""
     ) -> T | D:
         """Read a file whose data must not be lost.
@@ -139,7 +137,7 @@ class JsonFile(NamedTuple):
             yield
 
 
-def stored_as(kind: type[T], key: str = "") -> Callable[[dict[str, Any]], T]:
+def stored_as[T](kind: type[T], key: str = "") -> Callable[[dict[str, Any]], T]:
     """Return a `parse` function that decodes a file's field `key`, or else the whole file, as `kind`."""
     from sot_tui.base.json_values import decode_stored  # noqa: PLC0415  (hooks read their files untyped)
 

@@ -22,9 +22,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import Any, TypeVar
+    from typing import Any
 
-    T = TypeVar("T")
 
 OMITTED_IF_EMPTY = {"omitted_if_empty": True}
 """The metadata of a dataclass field that is encoded only when it has a value."""
@@ -40,7 +39,7 @@ class JsonDecodingError(ValueError):
     """A JSON value does not match the expected type."""
 
 
-def json_keys(**keys: str) -> Callable[[type[T]], type[T]]:
+def json_keys[T](**keys: str) -> Callable[[type[T]], type[T]]:
     """Give fields of a record, and of its subclasses, other keys in JSON: `@json_keys(service="duty")`."""
 
     def register(kind: type[T]) -> type[T]:
@@ -50,7 +49,7 @@ def json_keys(**keys: str) -> Callable[[type[T]], type[T]]:
     return register
 
 
-def none_as_zero(*names: str) -> Callable[[type[T]], type[T]]:
+def none_as_zero[T](*names: str) -> Callable[[type[T]], type[T]]:
     """Name the fields of a record that are `float | None` in Python, while JSON has `0.0` for None."""
 
     def register(kind: type[T]) -> type[T]:
@@ -152,13 +151,13 @@ def decode_value(kind: Any, data: Any, *, lenient: bool = False) -> Any:
     raise JsonDecodingError(f"{data!r} is no {getattr(kind, '__name__', kind)}")
 
 
-def decode_stored(kind: type[T], data: object) -> T:
+def decode_stored[T](kind: type[T], data: object) -> T:
     """Decode a value from a file that another version may have written. `JsonFile` reports a mismatch as damage."""
     value: T = decode_value(kind, data, lenient=True)
     return value
 
 
-def decode_stored_or_none(kind: type[T], data: object) -> T | None:
+def decode_stored_or_none[T](kind: type[T], data: object) -> T | None:
     """Like `decode_stored`, for an entry that is skipped if it is damaged."""
     try:
         return decode_stored(kind, data)

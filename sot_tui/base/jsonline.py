@@ -77,7 +77,7 @@ def decode_leniently_like_jq(data: bytes) -> Any:
     text = data.decode("utf-8", "replace").removeprefix("\ufeff")
     try:
         value = _LIKE_JQ.decode(text)
-    except (json.JSONDecodeError, RecursionError):
+    except json.JSONDecodeError, RecursionError:
         return None
     if data.count(b"[") + data.count(b"{") > MAX_DISPLAY_DEPTH and exceeds_nesting_depth(value, MAX_DISPLAY_DEPTH):
         return None

@@ -342,7 +342,7 @@ def _read_process_start_time(pid: int, proc: str = procfs.ROOT) -> str | None:
         return start or UNREADABLE_FIELD
     try:
         return procfs.read_start_time_in_ticks(pid, proc)
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         # /proc can hide other users' processes (hidepid), so check with a signal.
         return None if processes.is_pid_unused(pid) else UNREADABLE_FIELD
     except OSError:

@@ -16,12 +16,10 @@ from sot_tui.base.process_backends import procfs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-    from typing import Final, Literal, TypeVar
+    from typing import Final, Literal
 
     from sot_tui.base.process_backends.interface import ProcessBackend, ProcessStatus
 
-    _Answer = TypeVar("_Answer")
-    _Empty = TypeVar("_Empty")
 
 SUBREAPER_NAME_PREFIX = "sot-row:"
 """The process name prefix of a capsule that adopts orphans. Its agent's pid follows; other children are adopted."""
@@ -62,9 +60,9 @@ def _select_backend() -> ProcessBackend:
     return backend
 
 
-def _query_process_backend(
-    pid: int, read: Callable[[ProcessBackend], _Answer], if_exited: _Empty
-) -> _Answer | _Empty | UnknownProcessInfo:
+def _query_process_backend[Answer, Empty](
+    pid: int, read: Callable[[ProcessBackend], Answer], if_exited: Empty
+) -> Answer | Empty | UnknownProcessInfo:
     """Look up information about process `pid` by calling `read` with the /proc or psutil backend.
 
     Returns the value `if_exited` if the process has exited, and `UNKNOWN` if the lookup fails for another reason.
@@ -77,7 +75,7 @@ def _query_process_backend(
         return if_exited
     except FileNotFoundError:  # /proc may be unmounted, or hide other accounts' processes
         return if_exited if is_pid_unused(pid) or _is_zombie(pid) else UNKNOWN
-    except (OSError, ImportError):
+    except OSError, ImportError:
         return UNKNOWN
 
 
@@ -98,7 +96,7 @@ def is_pid_unused(pid: int) -> bool:
         os.kill(pid, 0)
     except ProcessLookupError:
         return True
-    except (OSError, OverflowError):
+    except OSError, OverflowError:
         return False
     return False
 
@@ -234,7 +232,7 @@ def read_session_leader_pid(pid: int) -> int | UnknownProcessInfo:
 def list_all_pids() -> list[int] | UnknownProcessInfo:
     try:
         return _select_backend().list_pids()
-    except (OSError, ImportError):
+    except OSError, ImportError:
         return UNKNOWN
 
 
@@ -247,7 +245,7 @@ def find_lock_holders(
     """
     try:
         return _select_backend().find_lock_holders(files, candidates)
-    except (OSError, ImportError):
+    except OSError, ImportError:
         return UNKNOWN
 
 
@@ -417,7 +415,7 @@ def _is_engine_process(pid: int) -> bool:
         from sot_tui.base.process_backends import posix_lock  # noqa: PLC0415
 
         return posix_lock.find_lock_holder_pid(paths.daemon_pid_lock_path(os.environ)) == pid
-    except (OSError, ImportError):
+    except OSError, ImportError:
         return False
 
 

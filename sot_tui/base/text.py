@@ -162,5 +162,5 @@ def _is_output_stream_a_tty(descriptor: int) -> bool:
     stream = sys.stdout if descriptor == 1 else sys.stderr
     try:
         return stream is not None and stream.isatty()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False

@@ -131,7 +131,7 @@ def update_registry_while_locked(
         return RegistryWriteSucceeded(registry)
     try:
         data = serialize_registry(registry)
-    except (ValueError, RecursionError):  # it contains a value that JSON cannot represent
+    except ValueError, RecursionError:  # it contains a value that JSON cannot represent
         return RegistryWriteFailed(NOT_WRITTEN)
     failure = _write_atomically(home, lock, data)
     return RegistryWriteFailed(failure) if failure else RegistryWriteSucceeded(registry)

@@ -165,7 +165,7 @@ def parse_registry(data: bytes) -> Registry | None:
     if cached.data != data or not data:
         try:
             cached, values = _split_registry_json(data, cached.members)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
         _cached_parts = cached
     document: dict[str, Any] = {}

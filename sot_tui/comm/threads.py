@@ -14,9 +14,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable
-    from typing import TypeVar
 
-    T = TypeVar("T")
 
 CLOCK_SKEW_SECS = 86400.0
 """A time further in the future is ignored. It would put all of its sender's later messages at their thread's end."""
@@ -69,7 +67,7 @@ def extract_first_unquoted_line(text: str) -> str:
     return (unquoted or lines or [""])[0]
 
 
-def interleave(one: Iterable[T], other: Iterable[T], sent_at: Callable[[T], float]) -> list[T]:
+def interleave[T](one: Iterable[T], other: Iterable[T], sent_at: Callable[[T], float]) -> list[T]:
     """Merge the two directions of a thread by time. Each keeps its own order, whatever its timestamps say.
 
     Timestamps are whole seconds. Within one second, the two sides take turns.
@@ -86,7 +84,7 @@ def interleave(one: Iterable[T], other: Iterable[T], sent_at: Callable[[T], floa
     return [*merged, *to_speak, *has_spoken]
 
 
-def group_broadcast_copies(copies: Iterable[T], describe: Callable[[T], BroadcastCopy]) -> list[dict[str, T]]:
+def group_broadcast_copies[T](copies: Iterable[T], describe: Callable[[T], BroadcastCopy]) -> list[dict[str, T]]:
     """Return each broadcast's copies by inbox, the oldest broadcast first."""
     broadcasts: list[dict[str, T]] = []
     by_content: defaultdict[Hashable, list[tuple[float, dict[str, T]]]] = defaultdict(list)

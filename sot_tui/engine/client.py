@@ -7,7 +7,7 @@ a result and not an exception. Everything in `engine/command_types/` is exported
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from sot_tui.engine.command_types.answers import *  # noqa: F403
 from sot_tui.engine.command_types.checks import *  # noqa: F403
@@ -47,10 +47,8 @@ if TYPE_CHECKING:
     from sot_tui.wake.cells import Cell as Cell
     from sot_tui.wake.terminal import ScreenSnapshot
 
-    TerminalViewer: TypeAlias = CapsuleClient
+    type TerminalViewer = CapsuleClient
     """A live view of an agent's terminal: its screen and input. Requests raise once the terminal is gone."""
-
-_T = TypeVar("_T")
 
 
 @frozen
@@ -79,7 +77,7 @@ class EngineClient(Protocol):
         """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         ...
 
-    async def run_command(self, command: Command[_T]) -> _T:
+    async def run_command[T](self, command: Command[T]) -> T:
         """Run a command and return its result."""
         ...
 
@@ -91,7 +89,7 @@ class EngineClient(Protocol):
 class LocalEngine(EngineClient, Protocol):
     """The interface of an engine in the caller's own process. The caller can state who sent each command."""
 
-    async def run_command(self, command: Command[_T], origin: CommandOrigin = IN_PROCESS) -> _T:
+    async def run_command[T](self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
         """Run a command. The caller's permission to send it must already have been checked."""
         ...
 

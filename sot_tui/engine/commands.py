@@ -6,7 +6,7 @@ Commands are declared in `engine/command_types/`. Each handler is defined in the
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine import event_log
@@ -16,9 +16,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from sot_tui.engine.core import EngineCore
-
-T = TypeVar("T")
-C = TypeVar("C", bound=Command[Any])
 
 
 class CommandHandler(NamedTuple):
@@ -32,7 +29,7 @@ class CommandHandler(NamedTuple):
 HANDLERS: dict[type, CommandHandler] = {}
 
 
-def command_handler(
+def command_handler[C: Command[Any], T](
     command_type: type[C], *, log: EventTopic | None = None, rescan: bool = True
 ) -> Callable[[Callable[[CommandContext, C], Awaitable[T]]], Callable[[CommandContext, C], Awaitable[T]]]:
     """Return a decorator that registers a command's handler.
@@ -68,7 +65,7 @@ class CommandContext:
         self.get = core.get
         self.in_thread = core.pool.run
 
-    async def run_command(self, command: Command[T]) -> T:
+    async def run_command[T](self, command: Command[T]) -> T:
         """Run a command's handler, log the result and return it.
 
         A handler may call this to run another command, which then counts as coming from the same sender.

@@ -11,7 +11,7 @@ from contextlib import AsyncExitStack, contextmanager
 from functools import cached_property
 from inspect import iscoroutinefunction
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, NamedTuple, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from sot_tui.base.config import SettingsFile
 from sot_tui.comm import registry_lock
@@ -34,8 +34,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.values.fleet import Fleet
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 SHUTDOWN_SECS = 3.0
 """How long a stopping engine waits for a write in progress."""
@@ -111,7 +109,7 @@ class EngineCore:
         """For blocking work that needs no order, so that one job waiting for the registry lock delays no other."""
         self._components: dict[object, Any] = {}
 
-    def get(self, create: Callable[[EngineCore], T]) -> T:
+    def get[T](self, create: Callable[[EngineCore], T]) -> T:
         """Return this engine's one instance of a component. `create`, a class or function, makes it on first use.
 
         If the component has a `close` method, it is called when the engine stops. A component is closed before those
@@ -186,11 +184,13 @@ class EngineCore:
 
     # -- blocking work -------------------------------------------------------------------------------------------------
 
-    async def run_in_thread(self, executor: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run_in_thread[**P, T](
+        self, executor: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T:
         """Run a blocking function in the worker thread named `executor`, and return its result."""
         return await self.executors[executor].run(function, *args, **kwargs)
 
-    async def run_registry_write(self, description: str, function: Callable[[], T]) -> T:
+    async def run_registry_write[T](self, description: str, function: Callable[[], T]) -> T:
         """Run a registry write in a worker thread.
 
         If the write clears a dead process's lock, that is logged, with `description` naming the write.

@@ -13,19 +13,16 @@ import queue
 import threading
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, ParamSpec, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class ThreadRunner(Protocol):
     """An async callable that runs a blocking function in a thread."""
 
-    async def __call__(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def __call__[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` in a thread and return its result, or raise its exception."""
 
 
@@ -39,7 +36,7 @@ class SingleThreadExecutor:
         self._thread = threading.Thread(target=_run_queued_jobs, args=(self._work,), name=f"sot-{name}", daemon=True)
         self._thread.start()
 
-    async def run(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Queue `function` on the thread and return its result, or raise its exception."""
         work, future = _make_thread_job(partial(function, *args, **kwargs), _do_nothing)
         self._work.put(work)
@@ -70,7 +67,7 @@ class GrowingThreadPool:
         self._thread_count = 0
         self._in_flight = 0
 
-    async def run(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run `function` in a pool thread and return its result, or raise its exception."""
         work, future = _make_thread_job(partial(function, *args, **kwargs), self._decrement_unfinished_job_count)
         self._in_flight += 1
@@ -102,7 +99,7 @@ def _do_nothing() -> None:
     """Do nothing. Queued last to find out when all earlier work has finished."""
 
 
-def _make_thread_job(
+def _make_thread_job[T](
     function: Callable[[], T], on_done: Callable[[], None]
 ) -> tuple[Callable[[], None], asyncio.Future[T]]:
     """Wrap `function` as a job for a worker thread. Return the job and a future for its result.

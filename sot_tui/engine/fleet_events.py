@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, TypeAlias, assert_never
+from typing import TYPE_CHECKING, Any, assert_never
 
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
@@ -102,7 +102,7 @@ class EngineRoleDecided:
     reason: str = ""
 
 
-FleetEvent: TypeAlias = (
+type FleetEvent = (
     FleetFieldsUpdated
     | RegistryLoaded
     | RegistryLoadFailed

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import TYPE_CHECKING, Self
 
 from sot_tui.base import about, config, paths, start_lock
 from sot_tui.base.errors import SotError
@@ -72,7 +72,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.mail.hub_link import HubLink
     from sot_tui.engine.terminals.row_manager import RowManager
 
-T = TypeVar("T")
 
 FEATURES = (
     attaching,
@@ -261,7 +260,7 @@ class Engine:
         """Call `changed` after each visible change to the agents' state; return a function that unsubscribes."""
         return self.core.subscribe_to_changes(changed)
 
-    async def run_command(self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
+    async def run_command[T](self, command: Command[T], origin: CommandOrigin = IN_PROCESS) -> T:
         """Run a command. The caller's permission to send it must already have been checked."""
         return await CommandContext(self.core, origin).run_command(command)
 

@@ -105,7 +105,7 @@ def build_startup_agent_snapshot(home: CommHome, environ: Mapping[str, str], set
         if isinstance(snapshot, registry.RegistryReadFailed):
             return None
         initial = build_fleet_from_registry(home, environ, settings, snapshot)
-    except (SotError, OSError):
+    except SotError, OSError:
         return None
     # The user has not joined yet.
     others = {handle: agent for handle, agent in initial.registry_entries.items() if handle != initial.operator}

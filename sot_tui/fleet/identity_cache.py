@@ -8,13 +8,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import TypeVar
-
-    Snapshot = TypeVar("Snapshot")
-    Result = TypeVar("Result")
 
 
-def cache_last_result(function: Callable[[Snapshot], Result]) -> Callable[[Snapshot], Result]:
+def cache_last_result[Snapshot, Result](function: Callable[[Snapshot], Result]) -> Callable[[Snapshot], Result]:
     """Reuse the last result while the function is called with the same immutable object."""
     last: tuple[Snapshot, Result] | None = None
 

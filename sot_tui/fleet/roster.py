@@ -189,7 +189,7 @@ class Roster:
         self._agents = self._agents.copy()
         self._by_key = self._by_key.copy()
         # These iterators find the positions of the replaced entries without a Python loop over all of them.
-        for position in compress(count(), map(is_not, entries, before.values())):
+        for position in compress(count(), map(is_not, entries, before.values(), strict=False)):
             agent = self._agents[position]
             entry = entries[position]
             if _read_place(entry) != _read_place(agent.entry):

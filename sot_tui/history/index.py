@@ -88,7 +88,7 @@ class SearchIndexReader:
                     self._page = dict(self._db.execute(query, [self.row_ids[file.version]]))
                 stored = self._page.get(file.version)
                 return [tuple.__new__(TranscriptEvent, fields) for fields in json.loads(stored)] if stored else None
-            except (self._db.Error, ValueError, TypeError):
+            except self._db.Error, ValueError, TypeError:
                 self.row_ids = {}
         return None
 

@@ -278,7 +278,7 @@ def _list_tool_policy_paths(
         try:
             if options.policy_setting.encode() in home.disk.read_with_size_limit(path, 1 << 20):
                 return []
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             continue
         except OSError:
             return []  # an unreadable file may name policies too

@@ -87,7 +87,7 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
         if not stat.S_ISREG(home.disk.stat(path).st_mode):
             return SkillFileState.FOREIGN
         data = home.disk.read_with_size_limit(path, _MAX_FILE_BYTES)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return SkillFileState.MISSING
     except OSError as error:
         raise UnreadableError(f"{path} could not be read: {error.strerror}") from error

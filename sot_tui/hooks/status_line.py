@@ -117,7 +117,7 @@ def build_status_line_arguments(
             definition.status_line,
             json.dumps(with_status_line_installed({KEY: user_line} if user_line else {}, environ, session)),
         )
-    except (SotError, TypeError, ValueError):
+    except SotError, TypeError, ValueError:
         return ()
 
 

@@ -108,7 +108,7 @@ def _describe_check(task: PlannedTask) -> str:
 
     try:
         check = read_approved_check(task.project) if task.has_worktree else None
-    except (SotError, OSError):
+    except SotError, OSError:
         return "The project's check could not be read, so test your work yourself."
     if check is None:
         return "No check runs after you, so test your work yourself."

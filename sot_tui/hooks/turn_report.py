@@ -129,7 +129,7 @@ def _read_lines_reversed(home: CommHome, path: str) -> Iterator[bytes]:
     disk = home.disk
     try:
         descriptor = disk.open(path, os.O_RDONLY)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
     try:
         end = disk.size(descriptor)

@@ -222,7 +222,7 @@ class SummaryCommandRunner:
             )
         except FileNotFoundError:
             return GeneratedPushSummary(error=NO_HELPER)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return GeneratedPushSummary(error=FAILED)
         with process:
             try:

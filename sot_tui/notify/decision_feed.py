@@ -102,7 +102,7 @@ def parse_timestamp(timestamp: str) -> float | None:
     try:
         parsed = datetime.fromisoformat(timestamp)
         return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

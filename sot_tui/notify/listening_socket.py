@@ -118,7 +118,7 @@ def read_socket_owner(home: CommHome, path: str) -> NotifySocketOwner | None:
     """
     try:
         fields = home.disk.read_with_size_limit(f"{path}.lock", _RECORD_BYTES).decode("utf-8", "replace").split()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     if len(fields) != 3:
         return None

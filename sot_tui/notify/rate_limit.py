@@ -85,5 +85,5 @@ def _parse_retry_after(retry_after: str, now: float) -> float:
 
     try:
         return parsedate_to_datetime(retry_after).timestamp() - now
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0

@@ -16,7 +16,7 @@ from collections import deque
 from contextlib import suppress
 from itertools import takewhile
 from threading import Lock, Thread, current_thread
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base import peers
 from sot_tui.notify import claims as all_claims, decide, delivery, event as events, socket_lines as frames
@@ -39,8 +39,6 @@ _QUIET_SECS = 0.005
 """Delivery starts once no request has arrived for this long."""
 _MAX_DELAY_SECS = 0.05
 """The longest that a delivery is delayed in order to acknowledge other clients."""
-
-_T = TypeVar("_T")
 
 
 class _IncomingRequest:
@@ -353,7 +351,7 @@ class NotifyServer:
                     if accepted.key is not None and accepted.token is not None:
                         self._claims.release_turn_for_retry(accepted.key, accepted.token)
 
-    def _call_and_log_errors(self, work: Callable[[_T], None], argument: _T) -> None:
+    def _call_and_log_errors[T](self, work: Callable[[T], None], argument: T) -> None:
         """Call `work` and log any exception, so that one failing connection does not stop the server.
 
         Only the exception's type is logged, because its text may contain the request.

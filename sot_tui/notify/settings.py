@@ -127,5 +127,5 @@ def _read_secret_file(home: CommHome, path: str) -> str:
         return user_input.strip_whitespace_and_quotes(
             text_encoding.decode_text(home.disk.read_with_size_limit(path, SECRET_BYTES))
         )
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""

@@ -150,7 +150,7 @@ def submit_to_notify_daemon(
             _set_remaining_timeout(peer, end, clock)
             peer.sendall(line)
             return decode_ack(_read_ack_line(peer, end, clock)) in {ACCEPTED, DUPLICATE}
-    except (OSError, InvalidNotifyRequest, InvalidAck):
+    except OSError, InvalidNotifyRequest, InvalidAck:
         return False
 
 

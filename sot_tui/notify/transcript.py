@@ -71,7 +71,7 @@ def scan_transcript(home: CommHome, path: str) -> TranscriptScanResult:
                 state.update_from_transcript_line(line)
         finally:
             home.disk.close(descriptor)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return TranscriptScanResult(state.goal_active)
     if not state.reliable:
         return TranscriptScanResult(state.goal_active)
@@ -134,7 +134,7 @@ class _TranscriptScanState:
             record = json.loads(decoded)
             if record is not None:
                 self._update_from_transcript_record(record, is_valid_utf8=is_valid_utf8)
-        except (ValueError, RecursionError, _MalformedTranscriptLine):
+        except ValueError, RecursionError, _MalformedTranscriptLine:
             self.reliable = False
 
     def _update_from_transcript_record(self, record: Any, *, is_valid_utf8: bool) -> None:
@@ -163,10 +163,10 @@ class _TranscriptScanState:
     def _update_whether_goal_is_active(self, attachment: object) -> None:
         if not isinstance(attachment, dict) or attachment.get("type") != "goal_status":
             return
-        sentinel, met, failed = (
+        is_sentinel, met, failed = (
             _get_type_checked_field(attachment, name, bool, False) for name in ("sentinel", "met", "failed")
         )
-        self.goal_active = not met and (sentinel or not failed)
+        self.goal_active = not met and (is_sentinel or not failed)
 
 
 def _get_type_checked_field(record: dict[str, Any], name: str, expected_type: type, default: Any) -> Any:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.base import config, paths
 from sot_tui.engine.client import ReadConversationPage, SearchMail, TerminalUnavailable
@@ -18,8 +18,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command
     from sot_tui.fleet.values.fleet import Fleet
-
-T = TypeVar("T")
 
 
 class SnapshotClient:
@@ -36,7 +34,7 @@ class SnapshotClient:
         del changed
         return lambda: None
 
-    async def run_command(self, command: Command[T]) -> T:
+    async def run_command[T](self, command: Command[T]) -> T:
         from sot_tui.engine.history.service import read_conversation_page  # noqa: PLC0415  (`list` reads nothing)
         from sot_tui.engine.mail.search import search_next_mail_chunk  # noqa: PLC0415  (as above)
         from sot_tui.engine.mail.user_store import UserMailStore  # noqa: PLC0415  (as above)

@@ -149,7 +149,7 @@ class PullRequestCache:
         """Like `read`, but raises OSError if the file may be intact. Its combined requests cannot be fetched again."""
         try:
             contents = self._file.read(_parse_pull_request_cache)
-        except (FileNotFoundError, DamagedFileError):
+        except FileNotFoundError, DamagedFileError:
             contents = None
         if contents is None:
             return self._legacy_file.read_or_default(_parse_legacy_pull_request_cache, PullRequestCacheContents({}, {}))

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from functools import wraps
 from inspect import isawaitable
-from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Concatenate
 
 from textual import on, work
 from textual.containers import VerticalScroll
@@ -40,10 +40,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import MachineState
 
 
-T = TypeVar("T")
-R = TypeVar("R")
-W = TypeVar("W", bound=Widget)
-
 OPENING = "opening"
 """The worker group for jobs that open another screen. Key presses are queued until they finish."""
 
@@ -63,11 +59,9 @@ HIGH_FROM = 24
 _HEIGHTS: list[tuple[int, str]] | None = [(0, LOW), (HIGH_FROM, HIGH)]
 _TO_THE_END = 1_000_000
 LINES_BY_LIST_ACTION = {"up": -1, "down": 1, "first": -_TO_THE_END, "last": _TO_THE_END}
-P = ParamSpec("P")
-G = TypeVar("G", bound="ActionGroup")
 
 
-class BaseScreen(PatchedScreen[T]):
+class BaseScreen[T](PatchedScreen[T]):
     """Base class of every dashboard screen. It binds keys from the action table and adds the top bar."""
 
     KEY_CONTEXT: ClassVar[actions.KeyContext]
@@ -89,7 +83,7 @@ class BaseScreen(PatchedScreen[T]):
         self.workers_awaiting_user: set[object] = set()
         """Workers that are waiting for the user's answer. Key presses must not be queued behind them."""
 
-    def get_cached_child(self, name: str, kind: type[W]) -> W:
+    def get_cached_child[W: Widget](self, name: str, kind: type[W]) -> W:
         """Return the child widget with this id. It is cached, so an update still finds it while the screen closes."""
         widget = self._parts.get(name)
         if widget is None:
@@ -123,7 +117,7 @@ class BaseScreen(PatchedScreen[T]):
         """Run a job in the background. If it fails, show the error on the message line and keep running."""
         await job()
 
-    async def push_screen_and_await_result(self, screen: Screen[R]) -> R:
+    async def push_screen_and_await_result[R](self, screen: Screen[R]) -> R:
         """Open a screen from a worker, and return its result."""
         worker = get_current_worker()
         self.workers_awaiting_user.add(worker)
@@ -362,7 +356,7 @@ def format_worker_error(worker: Worker[object]) -> str:
     return f"That did not work: {type(error).__name__}: {error}"
 
 
-class Dialog(BaseScreen[T], ModalScreen[T]):
+class Dialog[T](BaseScreen[T], ModalScreen[T]):
     """Base class of modal screens, which are drawn over another screen and capture its keys."""
 
     DEFAULT_CSS = """
@@ -434,7 +428,7 @@ class ActionGroup:
         self.dashboard = screen.machine_state.dashboard
 
 
-def in_worker(
+def in_worker[G: ActionGroup, **P](
     group: str,
 ) -> Callable[[Callable[Concatenate[G, P], Coroutine[Any, Any, None]]], Callable[Concatenate[G, P], None]]:
     """Run a method in a worker of its group's screen, as Textual's `work` does for a widget's method."""

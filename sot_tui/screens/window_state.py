@@ -187,7 +187,9 @@ class DashboardState:
         lists = [state.agents_on_this_machine for state in self.machines.values()]
         previous_lists = self._combined_from
         # A machine's list is the same object until it changes, so comparing identities is enough.
-        has_changed = len(previous_lists) != len(lists) or any(map(operator.is_not, previous_lists, lists))
+        has_changed = len(previous_lists) != len(lists) or any(
+            map(operator.is_not, previous_lists, lists, strict=False)
+        )
         if has_changed:
             local_list = AgentListSnapshot({}, 0) if self.only_machine else lists[0]
             remote_lists = ((state.fleet, state.agents_on_this_machine, state.clock_lag_secs) for state in remote)

@@ -29,7 +29,7 @@ def describe_library_conflict(*, pinned_only: bool = False) -> str:
         _, metadata_folder = installed["sot_tui"]
         with open(f"{metadata_folder}/METADATA", encoding="utf-8", errors="replace") as file:
             requirements = re.findall(r"(?m)^Requires-Dist: (\w+)([<>=,.\d]+)$", file.read())
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return ""
     # Pinned libraries come first, because a conflict with one of them keeps the dashboard from opening.
     for name, wanted in sorted(requirements, key=lambda requirement: "==" not in requirement[1]):

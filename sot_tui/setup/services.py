@@ -401,7 +401,7 @@ def _parse_plist_variables(text: str) -> dict[str, str]:
 
     try:
         table = plistlib.loads(text.encode("utf-8", "surrogateescape")).get("EnvironmentVariables", {})
-    except (ValueError, AttributeError, ExpatError, plistlib.InvalidFileException):
+    except ValueError, AttributeError, ExpatError, plistlib.InvalidFileException:
         return {}
     if not isinstance(table, dict):
         return {}
@@ -430,7 +430,7 @@ def _parse_unit_environment(assignments: list[tuple[str, str]]) -> _ServiceEnvir
 def _is_nonempty_file(disk: Disk, path: str) -> bool:
     try:
         return bool(disk.read_with_size_limit(path, _MAX_READ_BYTES).strip())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 
@@ -447,7 +447,7 @@ def is_linger_enabled(disk: Disk, folder: str = LINGER_FOLDER) -> bool | None:
         disk.stat(os.path.dirname(folder))
         user = pwd.getpwuid(os.geteuid()).pw_name
         return _path_exists(disk, f"{folder}/{user}")
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return None
 
 

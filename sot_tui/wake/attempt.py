@@ -11,7 +11,7 @@ revision number. No I/O: the engine's wake service supplies the snapshots and pe
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.wake import policy
 from sot_tui.wake.policy import UNSEEN, ScreenStillnessTracker, WakeAction
@@ -60,7 +60,7 @@ class EndWakeAttemptStep(NamedTuple):
     """Why the attempt stopped early. Empty if it succeeded."""
 
 
-WakeStep: TypeAlias = WaitAndRecheckStep | TypeNewMailNoticeStep | PressEnterStep | EndWakeAttemptStep
+type WakeStep = WaitAndRecheckStep | TypeNewMailNoticeStep | PressEnterStep | EndWakeAttemptStep
 
 
 class WakeAttemptMode(Enum):

@@ -200,7 +200,7 @@ def is_private_dir(home: CommHome, folder: str) -> bool:
 def _is_socket(home: CommHome, path: str) -> bool:
     try:
         return stat.S_ISSOCK(home.disk.stat(path).st_mode)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -6,11 +6,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from typing import TypeVar
-
-    T = TypeVar("T")
 
 
-def send_prompt(run_command: Callable[..., T], to: str, text: str, **options: object) -> T:
+def send_prompt[T](run_command: Callable[..., T], to: str, text: str, **options: object) -> T:
     """`options` are further fields of `SendPrompt`. Unset ones are left out, because older engines may refuse them."""
     return run_command("send_prompt", to=to, text=text, **{name: value for name, value in options.items() if value})

@@ -113,7 +113,7 @@ def _identify_working_file(top: str, entry: _IndexEntry) -> str | None:
     path = f"{top}/{entry.path}"
     try:
         status = os.lstat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     if (status.st_mtime_ns, status.st_size) == (entry.mtime_ns, entry.size):
         return entry.blob

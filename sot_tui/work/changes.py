@@ -381,7 +381,7 @@ def _group_status_entries_by_index_action(
             continue
         try:
             status = os.lstat(full_path)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             status = None
         if status is None or code == "D":
             removed.add(path)

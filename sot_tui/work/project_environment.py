@@ -100,7 +100,7 @@ def _revert_direnv(environ: Mapping[str, str]) -> dict[str, str] | None:
         record = json.loads(zlib.decompress(base64.urlsafe_b64decode(environ["DIRENV_DIFF"])))
         previous = dict(record["p"] or {})
         added = {*(record["n"] or ()), *_DIRENV}
-    except (KeyError, TypeError, ValueError, zlib.error):
+    except KeyError, TypeError, ValueError, zlib.error:
         return None
     cleaned = {name: value for name, value in environ.items() if name not in added}
     return cleaned | {name: value for name, value in previous.items() if isinstance(value, str) and name not in _DIRENV}

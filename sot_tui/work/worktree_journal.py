@@ -51,7 +51,7 @@ def list_journaled_worktree_names(common: str) -> list[str]:
     """Return the names of the worktrees whose creation or removal is recorded as unfinished."""
     try:
         return sorted(filter(worktrees.is_valid_worktree_name, os.listdir(f"{common}/{JOURNAL_FOLDER}")))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
 
 
@@ -107,7 +107,7 @@ def lock_journal(repo: Repository, shortname: str) -> Iterator[WorktreeJournal]:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 if not os.path.samestat(os.fstat(journal.lock), os.stat(journal.path)):
                     raise BlockingIOError  # noqa: TRY301  (its previous holder has just deleted it)
-            except (BlockingIOError, FileNotFoundError):
+            except BlockingIOError, FileNotFoundError:
                 raise RefusedError(f"the worktree {shortname} is being created or removed right now") from None
             try:
                 yield journal

@@ -28,7 +28,7 @@ USER_STEPS = {"commit_on_main": 5, **dict.fromkeys(REWRITES, 2)}
 @dataclass
 class Task:
     name: str
-    parent: "Task | None"
+    parent: Task | None
     own: dict = field(default_factory=dict)
     """Its files, and its lines of the shared file under the key `shared`."""
     before: list = field(default_factory=list)

@@ -133,7 +133,7 @@ def test_sigterm_amid_constant_hooks_pushes_exactly_what_was_accepted(
                 with daemon.connect() as peer:
                     send_bytes(peer, turn(number))
                     said = read_reply(peer, b"\n")
-            except (FileNotFoundError, ConnectionRefusedError, TimeoutError):
+            except FileNotFoundError, ConnectionRefusedError, TimeoutError:
                 over.set()
             (taken if said == ACCEPTED else refused).add(f"said {number}")
             if len(taken) > DELIVERIES:

@@ -65,7 +65,7 @@ def playing(*scenes: Callable[[Server, socket.socket], None]) -> Iterator[Server
                     peer.settimeout(60)
                     try:
                         scene(server, peer)
-                    except (BrokenPipeError, ConnectionResetError):
+                    except BrokenPipeError, ConnectionResetError:
                         continue  # the sender has heard enough
 
         thread = Thread(target=play)

@@ -59,7 +59,7 @@ class LocalGitea:
         try:
             with self._opener.open(request) as reply:
                 return json.loads(reply.read() or "true")
-        except (urllib.error.URLError, ConnectionError):
+        except urllib.error.URLError, ConnectionError:
             return None
 
     def publish(self, clone):

@@ -128,7 +128,8 @@ def test_verb_run_through_the_entry_point_loads_no_heavy_modules(verb: str, comm
 
 def test_package_files_hold_only_a_docstring() -> None:
     """Importing any module runs the `__init__` files above it, so they may cost nothing."""
-    for path in PACKAGE.rglob("__init__.py"):
+    # The top one also checks the version of Python.
+    for path in PACKAGE.glob("*/**/__init__.py"):
         body = ast.parse(path.read_text(encoding="utf-8")).body
         assert len(body) == 1, path
         assert isinstance(body[0], ast.Expr), path

@@ -9,7 +9,7 @@ import tempfile
 import time
 from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 from unittest.mock import patch
 
 from sot_tui.engine.client import (
@@ -37,7 +37,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
     from sot_tui.fleet.values.fleet import Fleet
 
-T = TypeVar("T")
 
 SIZE = (120, 30)
 """Columns and lines: the narrowest window with the terminal beside the list."""
@@ -64,7 +63,7 @@ class SampleDataEngine(Engine):
             return simulated._replace(revision=super().fleet.revision)
         return super().fleet._replace(rows=simulated.rows, sessions=simulated.sessions)
 
-    async def run_command(self, command: Command[T], *args: Any, **options: Any) -> T:
+    async def run_command[T](self, command: Command[T], *args: Any, **options: Any) -> T:
         if isinstance(command, _SIMULATED_COMMANDS):
             return cast("T", await self._scene.run_command(command))
         return await super().run_command(command, *args, **options)

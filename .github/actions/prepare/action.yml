@@ -7,11 +7,11 @@ runs:
     - uses: actions/setup-python@v5
       id: oldest
       with:
-        python-version: "3.11"
+        python-version: "3.15"
         update-environment: false
     - uses: actions/setup-node@v4
       with:
-        node-version: 22
+        node-version: 26
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

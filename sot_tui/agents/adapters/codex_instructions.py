@@ -77,5 +77,5 @@ def _read_first(paths: Iterable[str]) -> str:
 def _parse_override(assignment: str) -> str:
     try:
         return str(config.parse_toml(assignment)[_KEY])
-    except (ValueError, KeyError):  # Codex then takes the value as it stands
+    except ValueError, KeyError:  # Codex then takes the value as it stands
         return assignment.partition("=")[2]

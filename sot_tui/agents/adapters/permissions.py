@@ -41,7 +41,7 @@ def read_settings(path: str) -> object:
         return json.loads(Disk().read_with_size_limit(path, _MAX_BYTES))
     except FileNotFoundError:
         return {}
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return None
 
 

@@ -128,7 +128,7 @@ def _get_old_and_new_cell_source(tool_input: Mapping[str, Any], notebook: str) -
     cell_id = string_or_empty(tool_input.get("cell_id"))
     try:
         cells = list_or_empty(get_nested_value(json.loads(notebook), "cells"))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise NoDiffError("it is not a notebook") from None
     new = "" if mode == "delete" else _ensure_final_newline(_get_required_string_field(tool_input, "new_source"))
     if mode == "insert":

@@ -214,7 +214,7 @@ def _parse_session_usage(data: bytes) -> tuple[str, SessionUsage] | None:
         return None
     try:  # the tail of a longer, older input may follow the JSON
         fields = json.JSONDecoder().raw_decode(data.decode("utf-8", "replace").lstrip())[0]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     windows = []
     for key, minutes in (("five_hour", FIVE_HOURS), ("seven_day", WEEK)):

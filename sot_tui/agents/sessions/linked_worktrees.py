@@ -43,7 +43,7 @@ def _is_registered_worktree(top: str, shared_git_folder: str) -> bool:
     try:
         git_folder = os.path.realpath(_read_own_git_folder(top))
         named = os.path.join(git_folder, _read_single_line_file(f"{git_folder}/gitdir"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     is_inside = os.path.dirname(git_folder) == f"{shared_git_folder}/worktrees"
     return is_inside and os.path.realpath(named) == f"{top}/.git"
@@ -62,7 +62,7 @@ def _read_shared_git_folder(top: str) -> str:
     try:
         git_folder = _read_own_git_folder(top)
         return os.path.realpath(os.path.join(git_folder, _read_single_line_file(f"{git_folder}/commondir")))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

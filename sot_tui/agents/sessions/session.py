@@ -14,11 +14,10 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-    from typing import Any, TypeVar
+    from typing import Any
 
     from sot_tui.base.disk import Disk
 
-    T = TypeVar("T")
 
 READ_BYTES = 1 << 20
 """The maximum number of bytes read from the start or end of a file."""
@@ -155,10 +154,10 @@ class CachedFileReader:
         """Return a folder's sorted entries, or [] if it does not exist. Raises OSError if it is unreadable."""
         try:
             return sorted(self._disk.listdir(folder))
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return []
 
-    def read_and_parse(self, path: str, parse: Callable[[bytes], T], *, end: bool = False) -> T:
+    def read_and_parse[T](self, path: str, parse: Callable[[bytes], T], *, end: bool = False) -> T:
         """Return the result of `parse` for the start of a file, or for its tail if `end` is set.
 
         An unreadable file is parsed as b"". If `parse` returns an empty value, the file may be half-written, so the
@@ -174,7 +173,7 @@ class CachedFileReader:
                 if not parsed and cached is not None:  # the file may be half-written
                     parsed = cached.parsed
                 cached = _CachedFile(status, parsed)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return parse(b"")
         self._current[path, end] = cached
         value: T = cached.parsed
@@ -193,7 +192,7 @@ def parse_json_object(data: bytes) -> dict[str, Any]:
     """Parse a JSON object. Returns {} if the data is invalid or not an object."""
     try:
         value = json.loads(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return value if isinstance(value, dict) else {}
 

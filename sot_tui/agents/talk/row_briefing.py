@@ -139,7 +139,7 @@ def _read_opencode_config(environ: Mapping[str, str]) -> dict[str, Any] | None:
     """Return the settings in the variable, always with a list of instructions. None unless they are plain JSON."""
     try:
         config = {"instructions": [], **json.loads(environ.get(_OPENCODE_CONFIG) or "{}")}
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return None
     return config if isinstance(config["instructions"], list) else None
 

@@ -53,7 +53,7 @@ def _list_files(environ: Mapping[str, str]) -> list[str]:
     folder = _get_folder(environ)
     try:
         return [f"{folder}/{name}" for name in os.listdir(folder) if name.endswith(_SUFFIX)]
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
 
 

@@ -92,7 +92,7 @@ class TaskRecord(NamedTuple):
 def _parse_line(line: bytes) -> TaskRecord | None:
     try:
         record = decode_stored(TaskRecord, json.loads(line.removeprefix(_BYTE_ORDER_MARK)))
-    except (ValueError, TypeError, RecursionError, OverflowError):
+    except ValueError, TypeError, RecursionError, OverflowError:
         return None
     # These values become paths and arguments of git.
     ids = (record.worktree, record.head, record.commit, record.tree, record.result)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sot_tui.engine.client import AnswerAgentRequest, Command, CommandOutcome, ReadKeyboardOnlyDialogs
 from sot_tui.fleet.roster import get_roster
@@ -13,13 +13,11 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
 
-T = TypeVar("T")
-
 
 class EngineCommandRunner(Protocol):
     """A callable that runs an engine command and returns its result."""
 
-    async def __call__(self, command: Command[T]) -> T:
+    async def __call__[T](self, command: Command[T]) -> T:
         """Run the command."""
 
 

@@ -8,14 +8,12 @@ from __future__ import annotations
 
 from dataclasses import field, replace
 from enum import Enum
-from typing import Any, ClassVar, Generic, NamedTuple, Self, TypeVar, cast, get_args, get_origin
+from typing import Any, ClassVar, NamedTuple, Self, cast, get_args, get_origin
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
 from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.frozen_dataclass import frozen
-
-T = TypeVar("T")
 
 REPLY_LOST = "reply_lost"
 """The `code` of a command that may have run. If that was on another machine, a notice will tell whether it did."""
@@ -54,7 +52,7 @@ COMMANDS: dict[str, type[Command[Any]]] = {}
 """Every command by its wire name. Importing `engine.client` fills it."""
 
 
-class Command(Generic[T]):
+class Command[T]:
     """A request to the engine; the type parameter is its result."""
 
     __slots__ = ()
@@ -106,7 +104,7 @@ class Command(Generic[T]):
         return self.build_failure(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
 
 
-def _with_code(result: T, code: str) -> T:
+def _with_code[T](result: T, code: str) -> T:
     if isinstance(getattr(result, "code", None), str):
         return cast("T", replace(cast("Any", result), code=code))
     return result

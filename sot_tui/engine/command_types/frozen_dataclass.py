@@ -8,9 +8,7 @@ compiles nothing: all classes share the same methods.
 from __future__ import annotations
 
 from dataclasses import MISSING, Field, FrozenInstanceError, dataclass, field
-from typing import ClassVar, TypeVar, dataclass_transform
-
-T = TypeVar("T")
+from typing import ClassVar, dataclass_transform
 
 
 class _SharedDataclassMethods:
@@ -40,7 +38,7 @@ class _SharedDataclassMethods:
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
-def frozen(cls: type[T]) -> type[T]:
+def frozen[T](cls: type[T]) -> type[T]:
     """Make a class a frozen dataclass that is quick to import.
 
     Its instances are slower to create, so use the standard `dataclass` for classes with thousands of instances.

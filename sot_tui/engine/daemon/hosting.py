@@ -113,7 +113,7 @@ class EngineWriteLock:
             daemon_lock.release_daemon_lock(self._home, lock)
             state_folder = paths.daemon_state_folder(self._environ)
             return EngineRoleDecided(EngineRole.READ_ONLY, f"{state_folder} is left alone: {error.strerror}")
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             pass  # a full disk must not keep the engine from starting; the next start tries again
         self._held = lock
         return EngineRoleDecided(EngineRole.HOST)

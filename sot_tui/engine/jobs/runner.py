@@ -7,12 +7,10 @@ them, and submits the unfinished ones again.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
-
-T = TypeVar("T")
 
 
 class _Job(NamedTuple):
@@ -37,7 +35,7 @@ class JobRunner:
     def count(self, lane: str = "") -> int:
         return sum(job.lane == lane and not job.task.done() for job in self._jobs.values())
 
-    def submit(self, job_id: str, work: Callable[[], Awaitable[T]], lane: str = "") -> asyncio.Task[T]:
+    def submit[T](self, job_id: str, work: Callable[[], Awaitable[T]], lane: str = "") -> asyncio.Task[T]:
         """Add a job under an id that is not in use. The returned task has its result or its error."""
         room = self._lanes.setdefault(lane, asyncio.Semaphore(self._per_lane))
 

@@ -13,7 +13,7 @@ import socket
 import subprocess
 import sys
 import threading
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.executors import ThreadRunner
 
-T = TypeVar("T")
 
 _MAX_LINE_BYTES = 1 << 26
 
@@ -51,7 +50,7 @@ class WorkerLauncher:
         core = self._core
         return await core.pool.run(environment_origin.resolve_agent_environment, core.home, core.environ, caller_pid)
 
-    async def run(
+    async def run[T](
         self,
         result_type: type[T],
         environ: Mapping[str, str],

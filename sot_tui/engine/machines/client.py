@@ -11,7 +11,7 @@ import asyncio
 import secrets
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, cast
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import TerminalViewer
     from sot_tui.wire.machines.stored import RemoteMachine
 
-T = TypeVar("T")
 
 RECONNECT_PAUSES = (0.2, 1.0, 2.0, 4.0, 8.0, 15.0)
 """The seconds between attempts to reconnect; the last is repeated."""
@@ -266,7 +265,7 @@ class RemoteEngineClient:
 
     # -- commands ------------------------------------------------------------------------------------------------------
 
-    async def run_command(self, command: Command[T]) -> T:
+    async def run_command[T](self, command: Command[T]) -> T:
         """Run a command on the other machine, at most once, and return its result."""
         writes = command.needs_write_access()
         if writes and self._connection is not None:
@@ -310,7 +309,7 @@ class RemoteEngineClient:
             write = partial(command_log.log_command, self._home, self._environ, self.machine, command.spec.name)
             self._start_task(self._log_thread.run(write, outcome))
 
-    async def _decode_result(self, connection: SshDaemonConnection, command: Command[T], reply: CollectedReply) -> T:
+    async def _decode_result[T](self, connection: SshDaemonConnection, command: Command[T], reply: CollectedReply) -> T:
         try:
             return await connection.receive_result(command, reply)
         except UnknownToDaemon:

@@ -60,7 +60,7 @@ def decode_stopped_terminal(reply: CollectedReply) -> TerminalUnavailable:
             for part in saved["parts"]:
                 remove_file_links(part)
             screen = last_screen.decode_saved_screen(saved)
-    except (SotError, LookupError, TypeError, ValueError, AttributeError):
+    except SotError, LookupError, TypeError, ValueError, AttributeError:
         return TerminalUnavailable(reason)
     return TerminalUnavailable(reason, screen, ended)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from sot_tui.base import json_values
 from sot_tui.engine.machines import decoding
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.wire.machines.stored import RemoteMachine
 
-T = TypeVar("T")
 
 SILENCE_SECS = 10.0
 """A connection is dead after this long without a byte. The daemon sends something every four seconds."""
@@ -191,7 +190,7 @@ class SshDaemonConnection(WindowClient):
     def _apply_delta(self, delta: Any) -> Fleet:
         return decoding.restrict_remote_fleet(self._received, super()._apply_delta(delta))
 
-    async def _decode(self, text: str, convert: Callable[[Any], T]) -> T:
+    async def _decode[T](self, text: str, convert: Callable[[Any], T]) -> T:
         def decode() -> T:
             return convert(untrusted.parse_untrusted_json(text))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.git.landing import RESUME_HINT, RESUMES_LABEL
@@ -56,12 +56,11 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import UncommittedFile
     from sot_tui.fleet.values.fleet import Fleet
 
-T = TypeVar("T")
 
 _FAILED_COMMAND = frozenset({MergeFailureReason.SETUP, MergeFailureReason.CHECK, MergeFailureReason.PROJECT})
 
 
-async def _run_task_in_worker(context: CommandContext, result_type: type[T], caller_pid: int, **task: object) -> T:
+async def _run_task_in_worker[T](context: CommandContext, result_type: type[T], caller_pid: int, **task: object) -> T:
     workers = context.get(MergeQueue).workers
     return await workers.run(result_type, await workers.read_environment(caller_pid), task)
 

@@ -113,9 +113,9 @@ def preview_merges(
     ordered = list(planned.values())
     missing_bases = [_explain_missing_base(plan, ordered, task_titles) for plan in ordered]
     if len(agents) > 1 or request.for_request:
-        previews = list(map(_leave_out, _add_forecasts(previews, ordered), missing_bases))
+        previews = list(map(_leave_out, _add_forecasts(previews, ordered), missing_bases, strict=False))
     else:
-        previews = list(map(_block_local_merge, previews, missing_bases))
+        previews = list(map(_block_local_merge, previews, missing_bases, strict=False))
     if request.for_request:
         previews = _add_request_plans(previews, ordered)
     elif len(agents) == 1 and ordered:

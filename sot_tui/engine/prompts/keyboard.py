@@ -168,7 +168,7 @@ async def finish_typing(
     try:
         async with rows.screens.get_typist(row_id).turn:
             await TypingAttempt(rows, row_id, agent, style, ExpandedPrompt((text,))).submit_earlier_paste(snapshot)
-    except (pastes.UntypablePrompt, TypingAborted):
+    except pastes.UntypablePrompt, TypingAborted:
         return None
     return DeliveryResult(DeliveryStatus.DELIVERED)
 

@@ -153,7 +153,6 @@ class PluginRoute:
         self._results[message["id"]] = result
         try:
             self._writer.write(json.dumps(message).encode() + b"\n")
-            # Not `wait_for`, which in Python 3.11 swallows a cancellation that comes together with the result.
             async with asyncio.timeout(RESULT_SECS):
                 return await result
         except TimeoutError:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import AgentServer, parse_slash_command
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.sessions.session_watch import SessionWatcher
     from sot_tui.fleet.queue_file import StoredPrompt
 
-T = TypeVar("T")
 
 ATTEMPT_PREFIX = "server:"
 
@@ -95,13 +94,13 @@ class ServerRoute:
             has_message = await self._call_server(
                 lambda server: server.was_message_delivered(self._thread_id, prompt.id)
             )
-        except (OSError, RefusedError):
+        except OSError, RefusedError:
             return None
         if has_message is None:
             return None
         return DeliveryResult(DeliveryStatus.DELIVERED if has_message else DeliveryStatus.NOT_NOW)
 
-    async def _call_server(self, function: Callable[[AgentServer], T]) -> T:
+    async def _call_server[T](self, function: Callable[[AgentServer], T]) -> T:
         def call_with_owning_server() -> T:
             server = next(
                 (server for server in self._sessions.list_servers() if server.has_thread(self._thread_id)), None
@@ -143,7 +142,7 @@ class QueueCommandRoute:
             taken = await self._blocking(get_adapter(self._session.agent).queue_message, self._session, prompt.text)
         except subprocess.TimeoutExpired:
             return DeliveryResult(DeliveryStatus.UNKNOWN, "Codex did not confirm it")
-        except (OSError, ValueError):
+        except OSError, ValueError:
             taken = False
         return (
             DeliveryResult(DeliveryStatus.DELIVERED)

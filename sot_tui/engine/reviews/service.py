@@ -9,7 +9,7 @@ import asyncio
 import os
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.engine.client import UNSENT_PROMPT, DiffResult, EventTopic, FileLinesResult, SavedCodeReview, SavedDraft
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import ReadDiff, ReadFileLinesForDiff
     from sot_tui.work.changes import GitSnapshot
 
-T = TypeVar("T")
 
 SWEEP_SECS = 60.0
 """How often to look for reviews of removed worktrees, while a dashboard is open."""
@@ -101,7 +100,7 @@ class ReviewService:
 
         return await self._run_git(read_blob_line_range)
 
-    async def _run_git(self, function: Callable[[], T]) -> T:
+    async def _run_git[T](self, function: Callable[[], T]) -> T:
         return await self._git.pool.run(_call_with_errors_as_refusals, function)
 
     # -- comments and marks --------------------------------------------------------------------------------------------
@@ -133,7 +132,7 @@ class ReviewService:
         async with self._ending_lock:
             await self._run_in_store_thread(partial(update, ReviewStore(self._core.environ, folder)))
 
-    async def _run_in_store_thread(self, function: Callable[[], T]) -> T:
+    async def _run_in_store_thread[T](self, function: Callable[[], T]) -> T:
         return await self._store_thread.run(partial(_call_with_errors_as_refusals, function))
 
     # -- removed worktrees ---------------------------------------------------------------------------------------------
@@ -184,7 +183,7 @@ class ReviewService:
             self._core.log_event(EventTopic.NOTICE, notice)
 
 
-def _call_with_errors_as_refusals(function: Callable[[], T]) -> T:
+def _call_with_errors_as_refusals[T](function: Callable[[], T]) -> T:
     """Call a function, and raise a git or disk error as RefusedError, which becomes the command's failed result."""
     try:
         return function()

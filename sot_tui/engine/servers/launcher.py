@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.base.json_values import encode_command
 from sot_tui.engine import event_log
@@ -11,10 +11,8 @@ from sot_tui.engine.jobs.worker_process import WorkerLauncher
 if TYPE_CHECKING:
     from sot_tui.engine.commands import CommandContext
 
-T = TypeVar("T")
 
-
-async def run_in_worker(context: CommandContext, result_type: type[T], command: Any, **more: object) -> T:
+async def run_in_worker[T](context: CommandContext, result_type: type[T], command: Any, **more: object) -> T:
     """`command` must use the caller's environment. Raises RefusedError."""
     workers = WorkerLauncher(context.core, "sot_tui.engine.servers.worker")
     requester = f"the user {event_log.describe_command_origin(context.origin)}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import binascii
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.client import (
@@ -30,10 +30,8 @@ from sot_tui.work.copies import ProjectCopy
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 
-
-async def _run_in_thread(context: CommandContext, work: Callable[[], T]) -> T:
+async def _run_in_thread[T](context: CommandContext, work: Callable[[], T]) -> T:
     try:
         return await context.in_thread(work)
     except (SotError, OSError) as error:

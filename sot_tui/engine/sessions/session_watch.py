@@ -10,7 +10,7 @@ import asyncio
 import os
 from contextlib import aclosing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, ParamSpec, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -45,8 +45,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.terminals.row_manager import RowManager
     from sot_tui.fleet.values.fleet import Fleet
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 STEP_MS = 150
 """The polling step where inotify is unavailable. Each step uses CPU even while nothing happens."""
@@ -107,7 +105,7 @@ class SessionWatcher:
         self._is_awaited.set()
         await self._next_scan.wait()
 
-    async def run_in_server_thread(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run_in_server_thread[**P, T](self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a function in the thread that owns the connections to agents' servers.
 
         Sessions are rescanned afterwards, since the function may have consumed server events.

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import TYPE_CHECKING, Self
 
 from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.window.host_or_client import EngineProvider
     from sot_tui.engine.window.socket_client import EngineSocketClient
 
-T = TypeVar("T")
 
 CLOSE_SECS = 25.0
 """How long a closing dashboard waits for its engine. The bounded steps of a normal stop add up to less."""
@@ -193,7 +192,7 @@ class EngineConnection:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    async def run_command(self, command: Command[T]) -> T:
+    async def run_command[T](self, command: Command[T]) -> T:
         """Run a command and return its result."""
         return await self._submit_to_engine_thread(self._send_command(command))
 
@@ -209,7 +208,7 @@ class EngineConnection:
 
         return await open_terminal_viewer(self._home.disk, self._environ, row, self._pool.run)
 
-    def _submit_to_engine_thread(self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
+    def _submit_to_engine_thread[T](self, work: Coroutine[object, object, T]) -> asyncio.Future[T]:
         try:
             return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._loop))
         except RuntimeError:
@@ -320,7 +319,7 @@ class EngineConnection:
             with suppress(RuntimeError):  # the UI loop is closed
                 self._ui_loop.call_soon_threadsafe(self._call_listeners)
 
-    async def _send_command(self, command: Command[T]) -> T:
+    async def _send_command[T](self, command: Command[T]) -> T:
         if refusal := await self._hold_until_engine_answers():
             return command.build_refusal(refusal)
         if command.is_user_only():

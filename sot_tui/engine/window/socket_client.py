@@ -13,7 +13,7 @@ import os
 from contextlib import nullcontext, suppress
 from functools import cache
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sot_tui.base import about, json_values, peers
 from sot_tui.base.errors import SotError
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import Command
     from sot_tui.engine.executors import ThreadRunner
 
-T = TypeVar("T")
 
 FETCH_PAUSE_SECS = 0.05
 """Minimum pause between two fetches of the fleet, from a daemon that cannot push it."""
@@ -89,7 +88,7 @@ async def connect_to_engine(
         if refusal is not None:
             await client.close()
             return EngineConnectFailure(sanitize_line(refusal))
-    except (FileNotFoundError, ConnectionRefusedError, BlockingIOError):
+    except FileNotFoundError, ConnectionRefusedError, BlockingIOError:
         return EngineConnectFailure(f"nobody answers at {path}", may_start_soon=True)
     except (MachineUnreachable, DaemonRefusal, ValueError) as error:
         if str(error) == _GONE:
@@ -143,7 +142,7 @@ class EngineSocketClient(WindowClient):
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    async def run_command(self, command: Command[T]) -> T:
+    async def run_command[T](self, command: Command[T]) -> T:
         """Have the engine run a command, and return its result.
 
         Errors become results. A *refusal* means that the command certainly did not run, and a *failure* that it may

@@ -11,7 +11,7 @@ import math
 from abc import ABC, abstractmethod
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from sot_tui.base import json_values
 from sot_tui.base.text import sanitize_line
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import Command
 
-T = TypeVar("T")
 
 _CHUNK = 1 << 16
 _MIN_PART_CHARS = 1 << 16
@@ -136,7 +135,7 @@ class WindowClient(ABC):
         request = {"command": command.spec.name, "json": fields}
         return await self.request_and_collect_reply("tui.do", {**request, "once": once} if once else request)
 
-    async def receive_result(self, command: Command[T], reply: CollectedReply) -> T:
+    async def receive_result[T](self, command: Command[T], reply: CollectedReply) -> T:
         """Return a command's result once the fleet shows its effect, which travels separately and may come later.
 
         Raises DaemonRefusal, or ValueError if the reply is malformed.
@@ -165,7 +164,7 @@ class WindowClient(ABC):
         finally:
             del self._awaited_revisions[has_arrived]
 
-    async def _decode(self, text: str, convert: Callable[[Any], T]) -> T:
+    async def _decode[T](self, text: str, convert: Callable[[Any], T]) -> T:
         return convert(json.loads(text))
 
     # -- frames --------------------------------------------------------------------------------------------------------

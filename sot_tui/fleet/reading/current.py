@@ -74,5 +74,5 @@ def _fetch_fleet(
     try:
         text = "".join(part["json"] for part in (*answer.earlier_parts, answer.payload))
         return fleet_deltas.apply_fleet_delta(Fleet(), json.loads(text))
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None

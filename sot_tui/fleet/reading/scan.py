@@ -283,7 +283,7 @@ def add_external_agents_to_startup_snapshot(
         if not sessions:
             return None
         links = handle_links.read_address_to_session_links(home, environ, fleet.registry_entries)
-    except (SotError, OSError):
+    except SotError, OSError:
         return None
     matched = session_matching.match_sessions_to_agents(fleet, sessions, links, home.clock.now())
     return fleet._replace(sessions=MappingProxyType(matched), session_links=MappingProxyType(links))

@@ -91,7 +91,7 @@ def assess_risk(
             find_risky_keywords(text),
             is_outside=mentions_location_outside_project(text, project.root),
         )
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return RiskAssessment(PhoneApprovalLevel.DESK_ONLY, "its paths could not be checked")
 
 

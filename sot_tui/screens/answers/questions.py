@@ -155,7 +155,10 @@ def question_from_dialog(dialog: TerminalDialogContent) -> AgentQuestion:
         lines, labels = _split_text_and_options(shown)
     known = dialog.effects or [effects.classify_option_effect_by_label(label.partition("\n")[0]) for label in labels]
     wordings = (confirmations.describe_lasting_answer(dialog.lines, label) for label in labels)
-    answers = (*map(AnswerOption, dialog.keys, labels, known, wordings), AnswerOption(NO_KEY, NO, effects.DENY))
+    answers = (
+        *map(AnswerOption, dialog.keys, labels, known, wordings, strict=False),
+        AnswerOption(NO_KEY, NO, effects.DENY),
+    )
     request = _BLANK_REQUEST._replace(
         channel=KEYS, kind="dialog", lines=dialog.lines, options=labels, effects=tuple(known)
     )

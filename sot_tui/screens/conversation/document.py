@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import format_check, logs
 from sot_tui.agents.transcripts.reading.entries import (
@@ -46,12 +46,11 @@ SLICE_SECS = 0.04
 EMPTY_NOTICE = "Nothing has been said yet."
 UNKNOWN_FORMAT_NOTICE = "The conversation cannot be shown, because its log has an unknown format."
 
-_T = TypeVar("_T")
-_Steps = Generator[bool, None, _T]
+type _Steps[T] = Generator[bool, None, T]
 """Work that is done in small steps. It yields whether it is waiting for a page from another machine."""
 
 
-def _retry_until_page_is_ready(read: Callable[[], _T]) -> _Steps[_T]:
+def _retry_until_page_is_ready[T](read: Callable[[], T]) -> _Steps[T]:
     while True:
         try:
             return read()

@@ -164,7 +164,7 @@ class LoadedConversationRange:
         for start in range(0, len(calls), GROUP_CALLS):
             group = calls[start : start + GROUP_CALLS]
             results = [latest.get((RESULT, call.id)) for call in group]
-            group = tuple(map(label_tool_call_with_outcome, group, results))
+            group = tuple(map(label_tool_call_with_outcome, group, results, strict=False))
             failures = sum(call.verb == TRIED for call in group)
             is_toggled = any(call.key in self._toggled for call in group)
             is_open = self.unfolded != is_toggled

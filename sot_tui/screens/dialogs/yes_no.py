@@ -10,7 +10,7 @@ confirmation, and a later `y` would accept it. So `y` confirms only if it looks 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import VerticalScroll
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 
     from sot_tui.screens.window_state import MachineState
 
-T = TypeVar("T")
 
 NEXT_LETTER_SECS = 0.3
 """A `y` pressed just after the question appeared waits this long, and is dropped if another key follows."""
@@ -121,7 +120,7 @@ class ConfirmationButton(ActionButton):
         return f"{text} ({self.key})" if self.key else text
 
 
-class YesNoDialog(Dialog[T]):
+class YesNoDialog[T](Dialog[T]):
     """Base class of every dialog that asks for confirmation. It needs a `ConfirmationButton` for `confirm`."""
 
     MAX_WIDTH = 90

@@ -5,7 +5,7 @@ Rich caches escape codes in a style, and Textual's strips draw from the same att
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from textual._styles_cache import StylesCache
 from textual.events import Paste
@@ -25,10 +25,8 @@ if TYPE_CHECKING:
     from textual.widget import Widget
     from textual.widgets import TextArea
 
-T = TypeVar("T")
 
-
-class PatchedScreen(Screen[T]):
+class PatchedScreen[T](Screen[T]):
     """A screen with a header that subclasses need not compose. It skips needless styling, layout and rendering."""
 
     def __init__(self) -> None:

@@ -17,7 +17,7 @@ import zlib
 from collections import defaultdict
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.plurals import pluralize
@@ -46,7 +46,6 @@ if TYPE_CHECKING:
     from sot_tui.comm.threads import ThreadId
     from sot_tui.engine.client import Command, EngineClient
 
-T = TypeVar("T")
 
 BROADCAST_SLOT = "all"
 """The draft slot for a broadcast."""
@@ -191,7 +190,7 @@ class DraftStore:
         self.send_locks: defaultdict[tuple[str, ...], asyncio.Lock] = defaultdict(asyncio.Lock)
         """One for each set of recipients, so that their prompts arrive in order."""
 
-    async def _run_command_on_machine(self, machine: str, command: Command[T]) -> T:
+    async def _run_command_on_machine[T](self, machine: str, command: Command[T]) -> T:
         client = self._reachable().get(machine) if machine else self._client
         return await client.run_command(command) if client else command.build_refusal(f"{machine} is not connected")
 

@@ -142,7 +142,7 @@ def _set_foreground_group(terminal: int, group: int) -> None:
 async def _wait_for_editor(process: subprocess.Popen[bytes]) -> int:
     """Return the editor's exit code, resuming it whenever it stops: by Ctrl+Z, or by reading the terminal too early.
 
-    asyncio does not report stops, and macOS has no `os.waitid` before Python 3.13, so a thread calls `waitpid`.
+    asyncio does not report stops, so a thread calls `waitpid`.
     """
     exit_code: Future[int] = Future()
     exit_code.set_running_or_notify_cancel()

@@ -22,13 +22,12 @@ from sot_tui.screens.mail import engine_calls
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
-    from typing import TypeAlias
 
     from sot_tui.engine.client import InboxMessage, ReadThread, ThreadList, ThreadSummary
     from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.screens.window_state import MachineState
 
-    _Folder: TypeAlias = tuple[MachineState, ...]
+    type _Folder = tuple[MachineState, ...]
     """The machines that use one message folder."""
 
 

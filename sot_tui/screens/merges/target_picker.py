@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual import on
 from textual.containers import Vertical
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import MachineState
 
-T = TypeVar("T")
 
 _BAR_CELLS = 2
 _CHAIN_NOTE = (
@@ -34,7 +33,7 @@ _CHAIN_NOTE = (
 )
 
 
-class _FilteredPicker(Dialog[T]):
+class _FilteredPicker[T](Dialog[T]):
     """A question above a list, which typing filters."""
 
     KEY_CONTEXT = KeyContext.PICK_TARGET

@@ -129,7 +129,7 @@ def _find_changed_spans(
     if scrolling.has_uncertain_width_character(old) or scrolling.has_uncertain_width_character(new):
         yield 0, len(new)
         return
-    changed = compress(count(), map(is_not, old, new))
+    changed = compress(count(), map(is_not, old, new, strict=False))
     start = last = next(changed)
     for x in changed:
         if x - last > _MAX_REDRAWN_GAP + 1:

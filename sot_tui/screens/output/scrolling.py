@@ -87,7 +87,7 @@ def _estimate_redraw_bytes(old: Lines, new: Lines) -> int:
     total = 0
     for old_line, new_line in zip(old, new, strict=True):
         if old_line != new_line:
-            changed = list(compress(new_line, map(is_not, old_line, new_line)))
+            changed = list(compress(new_line, map(is_not, old_line, new_line, strict=False)))
             style_changes = len(set(map(_STYLE, changed))) - 1
             total += _MOVE_BYTES + len(changed) - sum(map(_IS_BLANK, changed)) + _STYLE_BYTES * style_changes
     return total

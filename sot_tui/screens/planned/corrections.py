@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
@@ -17,10 +17,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.fleet.planned.task_list import ListReport
 
-T = TypeVar("T")
 
-
-def _cycle(choices: Sequence[T], current: T) -> T:
+def _cycle[T](choices: Sequence[T], current: T) -> T:
     """Return the choice after `current`. After the last or an unknown one, return the first."""
     if current not in choices:
         return choices[0]

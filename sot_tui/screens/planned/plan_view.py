@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from textual import on
 from textual.containers import Horizontal, Vertical
@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.screens.window_state import MachineState
 
-T = TypeVar("T")
 
 _FRAME_ROWS = 8
 """The rows of the window that are never available for the settings, the list and the notes."""
@@ -57,7 +56,7 @@ def _count_lines(parts: Sequence[Content]) -> int:
     return sum(part.plain.count("\n") + 1 for part in parts)
 
 
-class PlanView(YesNoDialog[T]):
+class PlanView[T](YesNoDialog[T]):
     """`request` holds the user's corrections, and `plan` is the engine's latest preview of it."""
 
     KEY_CONTEXT = KeyContext.PLAN

@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 import threading
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 
-
-async def run_in_daemon_thread(function: Callable[..., T], *args: object) -> T:
+async def run_in_daemon_thread[T](function: Callable[..., T], *args: object) -> T:
     """Run a function in a daemon thread. Unlike `asyncio.to_thread`, this does not delay the dashboard's exit."""
     future: Future[T] = Future()
     # A running future cannot be cancelled, so the thread can always set its result.

@@ -73,7 +73,7 @@ def parse_form(text: str) -> StartAgentForm:
         values = {name: json.loads(value) for name, _, value in pairs}
         known = {name: value for name, value in values.items() if name in _STORED_FIELDS}
         form: StartAgentForm = json_values.decode_value(StartAgentForm, known)
-    except (ValueError, json_values.JsonDecodingError):
+    except ValueError, json_values.JsonDecodingError:
         return StartAgentForm(task=text)
     form.task = task
     form.chose_agent = True

@@ -84,7 +84,7 @@ def get_screen_row(screen: ScreenSnapshot, row: int) -> TerminalRow:
 
 def list_history_rows(page: ScrollbackPage) -> list[TerminalRow]:
     """`page.wrapped` is empty for a terminal that an old release has started."""
-    return list(map(TerminalRow, page.rows, page.wrapped or [0] * len(page.rows)))
+    return list(map(TerminalRow, page.rows, page.wrapped or [0] * len(page.rows), strict=False))
 
 
 def is_row_blank(cells: CellRow) -> bool:

@@ -65,7 +65,9 @@ class LineNumberKeys(Sequence[str]):
     def __eq__(self, other: object) -> bool:
         if isinstance(other, LineNumberKeys):
             return self._numbers == other._numbers
-        return isinstance(other, Sequence) and len(other) == len(self) and all(map(str.__eq__, self, other))
+        if not isinstance(other, Sequence) or len(other) != len(self):
+            return False
+        return all(map(str.__eq__, self, other, strict=True))
 
     def __hash__(self) -> int:
         return hash(self._numbers)

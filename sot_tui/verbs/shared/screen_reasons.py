@@ -32,7 +32,7 @@ def fetch_screen_reasons(home: CommHome, host: str, agent: AgentView) -> list[St
         return _report_unknown(str(answer.payload["error"]))
     try:
         return [StateExplanationLine(str(line["label"]), str(line["text"])) for line in answer.payload["matches"]]
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return _report_unknown("the background service is of another release; restart it")
 
 

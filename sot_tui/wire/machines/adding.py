@@ -40,19 +40,31 @@ folder=$(mktemp -d) || exit; trap "rm -rf \"$folder\"" EXIT;
 wheel="$folder/$1"; cat >"$wheel" || exit;
 bin="$HOME/.local/bin"; venv="$HOME/.local/share/sot-tui"; program="$bin/sot-tui";
 PATH="$PATH:$bin:$HOME/.cargo/bin:/opt/homebrew/bin:/usr/local/bin";
-case $(readlink "$program") in
-  */pipx/*) pipx install --force "$wheel" || exit;;
-  */uv/tools/*) uv tool install -q --force --reinstall "$wheel" || exit;;
+is_new_enough() {{ "$1" -c "import sys; sys.exit(sys.version_info < (3, 15))" 2>/dev/null; }};
+install_in_venv() {{
+  for python in python3 python3.15; do
+    if is_new_enough "$python" && "$python" -c "import ensurepip" 2>/dev/null; then
+      "$python" -m venv "$venv" && "$venv/bin/python" -m pip install -q --disable-pip-version-check "$wheel"; return;
+    fi;
+  done;
+  command -v uv >/dev/null || {{ echo "it needs Python 3.15 or newer with its venv module, or uv"; return 1; }};
+  uv venv -q --allow-existing --python ">=3.15" "$venv" && uv pip install -q --python "$venv" "$wheel";
+}};
+target=$(readlink "$program");
+case $target in
+  */pipx/*)
+    if ! is_new_enough "$(dirname "$target")/python"; then
+      echo "pipx runs it on a Python before 3.15, so first run this there: pipx uninstall sot-tui"; exit 1;
+    fi;
+    pipx install --force "$wheel" || exit;;
+  */uv/tools/*) uv tool install -q --force --reinstall --python ">=3.15" "$wheel" || exit;;
   *)
-    for python in python3 python3.15 python3.14 python3.13 python3.12 python3.11 none; do
-      "$python" -c "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))" 2>/dev/null && break;
-    done;
-    if [ "$python" != none ]; then
-      "$python" -m venv "$venv" && "$venv/bin/python" -m pip install -q --disable-pip-version-check "$wheel" || exit;
-    elif command -v uv >/dev/null; then
-      uv venv -q --allow-existing --python ">=3.11" "$venv" && uv pip install -q --python "$venv" "$wheel" || exit;
+    if [ -d "$venv" ] && ! is_new_enough "$venv/bin/python"; then
+      rm -rf "$venv.old"; mv "$venv" "$venv.old" || exit;
+      install_in_venv || {{ rm -rf "$venv"; mv "$venv.old" "$venv"; exit 1; }};
+      rm -rf "$venv.old";
     else
-      echo "it needs Python 3.11 or newer with its venv module, or uv"; exit 1;
+      install_in_venv || exit;
     fi;
     mkdir -p "$bin";
     if [ -L "$program" ] || [ ! -e "$program" ]; then
@@ -64,7 +76,10 @@ case $(readlink "$program") in
 esac;
 echo; echo "{_INSTALLED}$program"
 """
-"""Reads the wheel from stdin; `$1` is its file name. It is sent as one line, because tcsh cannot pass on a break."""
+"""Reads the wheel from stdin; `$1` is its file name. It is sent as one line, because tcsh cannot pass on a break.
+
+`venv` does not change an environment's Python. So one that is too old is set aside, and put back after a failure.
+"""
 
 
 class AddedMachine(NamedTuple):

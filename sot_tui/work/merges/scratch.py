@@ -99,7 +99,7 @@ class ScratchWorktree:
                 self.recreate()
             self._recreate_git_folder()
             self.restore_files(is_outdated=(previous, patterns) != (self.plan.commits.start, self._sparse_patterns))
-        except (RefusedError, OSError):
+        except RefusedError, OSError:
             self._context.raise_if_cancelled()
             # It holds no user data, so any damage is repaired by starting again.
             self.recreate()

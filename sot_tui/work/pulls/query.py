@@ -132,7 +132,7 @@ def fetch_pull_requests(
         # A pull request that was deleted is reported as an error, beside the data of all the others.
         if result.ok or (reply["data"]["repository"] and {error["type"] for error in reply["errors"]} == {"NOT_FOUND"}):
             return _parse_pull_requests_reply(reply["data"], by_field)
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, RecursionError:
         pass
     raise RefusedError(UNREADABLE if result.ok else result.error)
 
@@ -147,7 +147,7 @@ def list_open_pull_requests(folder: str, branch: str, timeout: float) -> tuple[P
         return tuple(
             _parse_pull_request(_restore_graphql_nesting_of_checks(item))[0] for item in json.loads(result.out)
         )
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, RecursionError:
         raise RefusedError(UNREADABLE if result.ok else result.error) from None
 
 

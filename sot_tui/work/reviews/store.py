@@ -23,9 +23,7 @@ from sot_tui.work.reviews.values import ReviewComment, ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from typing import TypeVar
 
-    T = TypeVar("T")
 
 MAX_VIEWED_MARKS = 10_000
 _SEEN = "seen.json"
@@ -211,5 +209,5 @@ class ReviewStore:
         return None
 
 
-def _read_record(path: str, kind: type[T]) -> T | None:
+def _read_record[T](path: str, kind: type[T]) -> T | None:
     return JsonFile(Disk(), path).read_or_default(stored_as(kind), None)

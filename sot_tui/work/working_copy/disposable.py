@@ -163,7 +163,7 @@ def stat_signature(path: str) -> str:
     """Return a word that changes when a file is written or deleted, without reading the file."""
     try:
         status = os.lstat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return ":"
     return f"{status.st_size}:{status.st_mtime_ns}:{status.st_mode}"
 
@@ -178,7 +178,7 @@ def _matches_folder(folder: str, patterns: Sequence[str]) -> bool:
         pattern_parts = pattern.removeprefix("./").lstrip("/").split("/")
         if "/" not in pattern and any(fnmatchcase(part, pattern) for part in parts):
             return True
-        if len(pattern_parts) <= len(parts) and all(map(fnmatchcase, parts, pattern_parts)):
+        if len(pattern_parts) <= len(parts) and all(map(fnmatchcase, parts, pattern_parts, strict=False)):
             return True
     return False
 

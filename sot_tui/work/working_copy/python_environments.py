@@ -45,7 +45,7 @@ def create_overlay(environment: str, overlay: str) -> bool:
         for name in set(os.listdir(f"{environment}/bin")) - set(os.listdir(f"{overlay}/bin")):
             with suppress(FileNotFoundError, FileExistsError, IsADirectoryError):
                 _add_program(f"{environment}/bin/{name}", overlay)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return False
     return True
 

@@ -229,7 +229,7 @@ def describe_broken_places(main: str, top: str) -> str:
     """Name the hooks and settings that point into the deleted worktree `top`. Return "" if none is known."""
     try:
         pointing = shared_git.list_pointing_into(shared_git.read_values(main), top)
-    except (SotError, OSError):
+    except SotError, OSError:
         return ""
     return (
         f"until then, commits in your main checkout may fail: it is named in {_describe(pointing)}" if pointing else ""

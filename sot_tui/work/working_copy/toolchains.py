@@ -41,7 +41,7 @@ class ProjectFolder(NamedTuple):
             if name in self.files and os.path.isfile(f"{self.path}/{name}"):
                 with open(f"{self.path}/{name}", "rb") as file:
                     return decode_text(file.read(_MAX_MANIFEST_BYTES))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass
         return ""
 
@@ -56,7 +56,7 @@ class ProjectFolder(NamedTuple):
             table = parsers.get(os.path.splitext(name)[1], _parse_yaml)(self.read(name))
             for key in keys:
                 table = table[key]
-        except (ValueError, LookupError, TypeError, RecursionError):
+        except ValueError, LookupError, TypeError, RecursionError:
             return {}
         return table if isinstance(table, dict) else {}
 

@@ -72,7 +72,7 @@ def asked(path: str, op: str, payload: object) -> dict[str, Any] | None:
                     if f'"op":"{op}"'.encode() in line:
                         found: dict[str, Any] = json.loads(line)["payload"]
                         return found
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
     return None
 

@@ -8,9 +8,9 @@ from contextlib import contextmanager
 import pytest
 
 from tests.dashboard.e2e.test_many_windows import Session, windows
-from tests.support.e2e.terminal import Terminal
 from tests.support.polling import until
 from tests.terminals.rows.real_rows import install_scripted_agents
+lazy from tests.support.e2e.terminal import Terminal
 
 __all__ = ["windows"]
 

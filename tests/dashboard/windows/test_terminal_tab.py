@@ -99,7 +99,7 @@ def test_tab_gets_each_state_once_and_is_cleared_for_an_editor_and_at_exit(comm_
     assert terminal.reports()[4:] == [CLEAR, ("blocked", question)] * 2 + [CLEAR]
     assert re.findall(r"\x1b\[(2[23]);0t", terminal.output()) == ["22", "23", "22", "23"], "saved and restored"
     titles = terminal.titles()
-    assert all(map(str.__ne__, titles, titles[1:]))
+    assert all(map(str.__ne__, titles, titles[1:], strict=False))
 
 
 def test_tab_status_reaches_the_outer_terminal_through_tmux(comm_home, outer):

@@ -61,7 +61,7 @@ GATE_SEEDS = (4, 5)
 @dataclass(eq=False)
 class Task:
     name: str
-    below: list["Task"]
+    below: list[Task]
     """The tasks whose work it has, nearest first."""
     lines: set = field(default_factory=set)
     kept: set = field(default_factory=set)

@@ -10,7 +10,7 @@ import threading
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from sot_tui.base.process_proof import SystemProcessInfo
     from sot_tui.comm.home import CommHome
 
-T = TypeVar("T")
 
 MAIL = {"from": "web-desk", "to": "h", "text": "build is green", "broadcast": False}
 TWO_BOXES = """\
@@ -290,7 +289,7 @@ async def test_file_appends_nothing_if_its_turn_comes_too_late_for_the_sender(co
     home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
 
-    async def busy(function: Callable[[], T]) -> T:
+    async def busy[T](function: Callable[[], T]) -> T:
         home.clock.sleep(waits.pop())
         return function()
 
@@ -311,7 +310,7 @@ async def test_forwarded_file_appends_nothing_if_its_turn_comes_after_a_second(
     home = home_at(comm_home, h=live())._replace(clock=JumpingClock(SystemClock().now()))
     waits: list[float] = []
 
-    async def busy(function: Callable[[], T]) -> T:
+    async def busy[T](function: Callable[[], T]) -> T:
         home.clock.sleep(waits.pop())
         return function()
 
@@ -344,7 +343,7 @@ async def test_file_asks_no_other_daemon_if_it_is_too_late_to_forward(
         asked.append(request)
         return InboxDeliverySuccess()
 
-    async def busy(function: Callable[[], T]) -> T:
+    async def busy[T](function: Callable[[], T]) -> T:
         home.clock.sleep(1.1)
         return function()
 

@@ -97,7 +97,7 @@ def write(path: str, parts: list[bytes]) -> None:
             one.shutdown(socket.SHUT_WR)
             while one.recv(1 << 20):
                 pass
-        except (BrokenPipeError, ConnectionResetError):
+        except BrokenPipeError, ConnectionResetError:
             pass
 
 

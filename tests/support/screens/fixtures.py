@@ -1,17 +1,16 @@
 """Snapshots of the screens: the text of each, and an SVG of the few whose colours matter.
 
-They are stored in the top-level `snapshots/<test module>/`. We use only the snapshot plug-in's file format: loaded as a
-plug-in, it would import Textual before `tests/conftest.py` has set Textual's environment variables.
+They are stored in the top-level `snapshots/<test module>/`.
 """
 
 from __future__ import annotations
 
+import re
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from pytest_textual_snapshot import SVGImageExtension
 from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
 
 from tests.support.screens.pilot import patient_pilot
@@ -37,23 +36,25 @@ def one_time_zone(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     time.tzset()
 
 
-class SvgSnapshot(SVGImageExtension):
-    """Stores each snapshot as one SVG file."""
-
-    @classmethod
-    def dirname(cls, *, test_location: PyTestLocation) -> str:
-        return str(SNAPSHOTS / test_location.basename)
-
-
 class TextSnapshot(SingleFileSnapshotExtension):
     """Stores each snapshot as plain text, which is readable in a diff."""
 
-    _file_extension = "txt"
+    file_extension = "txt"
     _write_mode = WriteMode.TEXT
 
     @classmethod
     def dirname(cls, *, test_location: PyTestLocation) -> str:
         return str(SNAPSHOTS / test_location.basename)
+
+
+class SvgSnapshot(TextSnapshot):
+    """Stores each snapshot as one SVG file."""
+
+    file_extension = "svg"
+
+    def serialize(self, data: str, **_options: object) -> str:
+        """Remove the number that Rich puts in the name of each style, so that a diff shows only real changes."""
+        return re.sub(r"\bterminal-\d+-", "terminal-", data)
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import asyncio
 import os
 from dataclasses import replace
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import ProcessRecord
@@ -85,7 +85,6 @@ from sot_tui.fleet.values.terminals import RowSnapshot
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 NOW = 1_780_000_000.0
 """The current time in every snapshot."""
 FREE_LOCK = RegistryLockState(RegistryLockPhase.FREE)
@@ -364,7 +363,7 @@ class FakeClient:
         self._listeners.append(changed)
         return lambda: self._listeners.remove(changed)
 
-    async def run_command(self, command: Command[T]) -> T:
+    async def run_command[T](self, command: Command[T]) -> T:
         self.commands.append(cast("Command[object]", command))
         if isinstance(command, InspectRegistryLock):
             return cast("T", self.fleet.lock)

@@ -152,7 +152,7 @@ def _parse_strictly(data: bytes) -> dict[str, object] | None:
 
     try:
         parsed = json.loads(data.decode(), parse_constant=refuse, parse_int=number)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     is_registry = isinstance(parsed, dict) and isinstance(parsed.get("agents"), dict)
     return parsed if is_registry and not jsonline.exceeds_nesting_depth(parsed, jsonline.MAX_DEPTH) else None

@@ -33,8 +33,7 @@ _SYSTEM_FOLDERS = ("/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/")
 _NOT_FROM_APPLE = ("python", "node", "tmux")
 _LINUX_ONLY = {
     os: ["O_PATH", "O_TMPFILE", "eventfd", "fdatasync", "getxattr", "memfd_create", "pidfd_open", "pipe2",
-         "posix_fadvise", "posix_fallocate", "sched_getaffinity", "splice",
-         *(["waitid"] if sys.version_info < (3, 13) else [])],
+         "posix_fadvise", "posix_fallocate", "sched_getaffinity", "splice"],
     select: ["epoll"],
     time: ["CLOCK_BOOTTIME"],
     _socket: ["SO_PEERCRED", "SOCK_CLOEXEC"],

@@ -1,8 +1,7 @@
 """From install to removal on a fresh account, by docs/guide/getting-started.md: `make torture PART=install`.
 
 An account is an unused user id with an empty home. Of the dashboard only a project's name, `n`, Esc and `q` are used.
-The test needs root and micromamba. It pairs pip with Python 3.11, pipx with 3.12, uv with 3.13 and a git address with
-3.15; `EVERY_PAIR=1` runs all sixteen combinations.
+The test needs root and micromamba. It installs with pip, pipx and uv, and from a git address.
 """
 
 import itertools
@@ -32,7 +31,7 @@ pytestmark = [
 
 PAGE = (ROOT / "docs/guide/getting-started.md").read_text()
 TOOLS = {"wheel": "pip", "pipx": "pipx", "uv": "uv", "git": "pip"}
-PAIRS = list((itertools.product if os.environ.get("EVERY_PAIR") else zip)(TOOLS, ("3.11", "3.12", "3.13", "3.15")))
+PYTHON = "3.15"
 OUTSIDE = dict(os.environ)
 """The environment before a test turns it away: micromamba's cache, and how packages are reached."""
 AGENT = "echo $$ >> started; while sleep 0.2; do rm look 2> /dev/null && sot-tui poll >> got; done"
@@ -107,10 +106,10 @@ class Account:
 
 
 @pytest.fixture
-def anna(tmp_path, way, python):
+def anna(tmp_path, way):
     tmp_path.chmod(0o755)
     create = ["micromamba", "create", "-qy", "-p", tmp_path / "python", "-c", "conda-forge"]
-    subprocess.run([*create, f"python={python}", TOOLS[way]], env=OUTSIDE, check=True)
+    subprocess.run([*create, f"python={PYTHON}", TOOLS[way]], env=OUTSIDE, check=True)
     account = Account(tmp_path, f"{'' if way == 'wheel' else '~/.local/bin:'}{tmp_path}/python/bin:/usr/bin:/bin")
     yield account
     for pid in (*account.pids(), *account.pids()):
@@ -131,15 +130,15 @@ def install_next_commit(anna, source, way, command):
     assert anna.run("sot-tui --version && sotd --version").count(f"+g{name}") == 2
 
 
-@pytest.mark.parametrize(("way", "python"), PAIRS)
-def test_nothing_is_left_after_install_use_upgrade_and_removal(anna, tmp_path, way, python):
+@pytest.mark.parametrize("way", TOOLS)
+def test_nothing_is_left_after_install_use_upgrade_and_removal(anna, tmp_path, way):
     install, upgrade, remove = re.findall(r"`(.*?)`", re.search(rf"(?m)^\| {TOOLS[way]} \|.*", PAGE)[0])
     undo, delete = re.findall(r"(?s)```sh\n(.*?)```", PAGE.partition("## Remove everything")[2])
     source = clone(tmp_path / "source")
     settings = '{\n  "model": "mine"\n}'
     anna.run(f"git init -q Orchard && git init -q Desk && mkdir .claude && printf '{settings}' > .claude/settings.json")
     install_next_commit(anna, source, way, install)
-    assert f'"{python}.' in anna.run("sot-tui info --json")
+    assert f'"{PYTHON}.' in anna.run("sot-tui info --json")
     assert way == "uv" or (anna.home / ".local/share/man/man1/sot-tui.1").exists()
     anna.run(f"""mkdir -p .config/sot/agents && echo '{TABLE}' > .config/sot/agents/own.toml""")
     anna.run("sot-tui hooks install && sot-tui install && sot-tui service install && cd Desk && sot-tui join")

@@ -71,5 +71,5 @@ def test_old_python_gets_the_required_version_without_importing_our_source(tmp_p
     hooks.write_text(hooks.read_text().replace("sys.version_info", "(3, 9)"))
     with zipfile.ZipFile(built(source, "wheel")) as wheel:
         metadata = wheel.read("sot_tui-0.dist-info/METADATA")
-    assert b"Requires-Python: >=3.11" in metadata
+    assert b"Requires-Python: >=3.15" in metadata
     assert b"Requires-Dist: watchfiles" not in metadata

@@ -41,11 +41,11 @@ def make_env(checkout, python=sys.executable, **variables):
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [
-        ("sys.version_info = (3, 9, 6)", f"sot-tui needs Python 3.11 or newer, but ./python is 3.9; {ADVICE}"),
-        ("sys.exit(127)", f"sot-tui needs Python 3.11 or newer, but ./python could not be run; {ADVICE}"),
+        ("sys.version_info = (3, 14, 6)", f"sot-tui needs Python 3.15 or newer, but ./python is 3.14; {ADVICE}"),
+        ("sys.exit(127)", f"sot-tui needs Python 3.15 or newer, but ./python could not be run; {ADVICE}"),
         (
-            "sys.version_info = (3, 12, 3); sys.modules.update(ensurepip=None)",
-            "./python has no complete venv module; on Debian and Ubuntu, install the package python3.12-venv.",
+            "sys.version_info = (3, 15, 1); sys.modules.update(ensurepip=None)",
+            "./python has no complete venv module; on Debian and Ubuntu, install the package python3.15-venv.",
         ),
     ],
     ids=["old", "broken", "without-venv"],
@@ -58,6 +58,15 @@ def test_unsuitable_python_gets_one_sentence_and_leaves_nothing(checkout, change
     assert result.returncode == 2
     assert messages == [sentence]
     assert not (checkout / ".venv").exists()
+
+
+def test_clone_whose_environment_has_an_old_python_says_what_to_run():
+    program = "import sys; sys.version_info = (3, 14, 6); import sot_tui.cli"
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert result.returncode == 1
+    assert (
+        result.stderr == "sot-tui needs Python 3.15 or newer. In a clone, run `make env` to replace its environment.\n"
+    )
 
 
 @pytest.mark.timeout(900)

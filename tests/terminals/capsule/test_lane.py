@@ -223,7 +223,7 @@ def is_taken(row: CapsuleRow) -> bool:
     """Tell whether one more viewer is let in."""
     try:
         return bool(row.connect().status()["phase"] == "ready")
-    except (AssertionError, ConnectionError):
+    except AssertionError, ConnectionError:
         return False
 
 

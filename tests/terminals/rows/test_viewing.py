@@ -7,7 +7,7 @@ import os
 import signal
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -26,7 +26,6 @@ pytestmark = pytest.mark.usefixtures("forked_subprocesses")
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-T = TypeVar("T")
 READER = """
 import os, sys, tty
 tty.setraw(0)
@@ -47,7 +46,7 @@ def row(comm_home: Path) -> Iterator[CapsuleRow]:
     one.kill_all_processes()
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     return await asyncio.to_thread(function)
 
 

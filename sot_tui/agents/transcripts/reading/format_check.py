@@ -38,7 +38,7 @@ def has_unknown_format(agent: str, path: str, *, is_mid_turn: bool = False) -> b
     try:
         status = os.stat(path)
         return _check_log(agent, path, (status.st_ino, status.st_size, status.st_mtime_ns), is_mid_turn=is_mid_turn)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -56,7 +56,7 @@ class TranscriptFollower:
             if version != position.version:
                 with self._disk.opened(path, os.O_RDONLY) as descriptor:
                     position = self._read_new_records(descriptor, position, version, log)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
         self._current[path] = position
         return position.summary

@@ -179,7 +179,7 @@ async def _connect_to_terminal(
     path = paths.capsule_socket_path(paths.row_folder(context.environ, row))
     try:
         reader, writer = await asyncio.open_unix_connection(path, limit=capsule_protocol.LINE_LIMIT + 1)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     try:
         peers.require_peer_is_same_user(writer.get_extra_info("socket"))

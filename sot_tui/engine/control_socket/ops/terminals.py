@@ -188,7 +188,7 @@ class TerminalTypingHandler:
             return _build_unknown_terminal_reply(key)
         try:
             data = base64.b64decode(request.get_string("data_b64"), validate=True)
-        except (binascii.Error, ValueError):
+        except binascii.Error, ValueError:
             return build_error_reply("bad_request", "data_b64 is no standard base64")
         if len(request.get_string("origin", "").encode()) > ORIGIN_BYTES:
             return build_error_reply("bad_origin", f"origin is longer than {ORIGIN_BYTES} bytes")

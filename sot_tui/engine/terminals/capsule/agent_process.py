@@ -132,7 +132,7 @@ class AgentProcess:
         try:
             job = os.tcgetpgrp(self.fd)
             has_left_raw_mode = job == self._raw_mode_job and not self._is_in_raw_mode()
-        except (OSError, ValueError, termios.error):
+        except OSError, ValueError, termios.error:
             return False
         return not has_left_raw_mode and not processes.is_stopped_by_signal(job)
 

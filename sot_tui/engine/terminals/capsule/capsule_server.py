@@ -248,7 +248,7 @@ class CapsuleServer:
     def _accept_client(self, _events: int) -> None:
         try:
             connection, _ = self._listener.accept()
-        except (BlockingIOError, ConnectionError):
+        except BlockingIOError, ConnectionError:
             return
         except OSError:  # out of descriptors or memory: pause, or the pending connection would busy-loop
             self._stop_accepting_clients()

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.terminal_values import TerminalInputModes
 from sot_tui.wake.default_colours import DARK
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.terminals.capsule.capsule_protocol import CellRow
 
-T = TypeVar("T")
 
 LAG_LIMIT = 1 << 18
 """Queued bytes at which reading pauses: about 0.2 s of emulation."""
@@ -186,7 +185,7 @@ class QueuedEmulator:
         end = min(begin + count, model.history_length)
         return first, total, model.get_history_rows(begin, end), model.list_history_row_wrap_widths(begin, end)
 
-    def _call_emulator_resetting_on_error(self, work: Callable[[], T], fallback: T) -> T:
+    def _call_emulator_resetting_on_error[T](self, work: Callable[[], T], fallback: T) -> T:
         try:
             return work()
         except Exception as error:  # noqa: BLE001  (an emulator bug must not stop the agent)

@@ -6,7 +6,6 @@ These stay inside the daemon. The capsule's response has an `error` or none, whi
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TypeAlias
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,4 +25,4 @@ class WriteUnanswered:
     """The capsule did not answer. The bytes may have arrived, so they must not be written again."""
 
 
-WriteResult: TypeAlias = Written | WriteRefused | WriteUnanswered
+type WriteResult = Written | WriteRefused | WriteUnanswered

@@ -130,7 +130,7 @@ def _modules(room: str) -> list[Path]:
 
 
 def test_every_module_with_a_record_postpones_its_annotations():
-    """Otherwise Python 3.14 and later keep them out of the class's namespace, and the record has no fields."""
+    """Otherwise Python keeps them out of the class's namespace, and the record has no fields."""
     sources = {path: path.read_text() for path in Path(sot_tui.__file__).parent.rglob("*.py")}
     with_records = [path for path, source in sources.items() if "(NamedTuple):" in source]
     assert with_records

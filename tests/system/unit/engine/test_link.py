@@ -177,7 +177,7 @@ def is_gone(pid: int) -> bool:
     try:
         with open(f"/proc/{pid}/stat", encoding="ascii") as file:
             return file.read().rpartition(")")[2].split()[0] == "Z"
-    except (FileNotFoundError, ProcessLookupError):  # gone before it was opened, or while it was read
+    except FileNotFoundError, ProcessLookupError:  # gone before it was opened, or while it was read
         return True
 
 

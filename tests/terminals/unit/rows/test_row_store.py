@@ -166,7 +166,7 @@ def test_old_or_new_row_stays_whole_if_a_save_fails_or_dies_at_any_step(comm_hom
             failed = False
             try:
                 store.TerminalRecordStore(CommHome(str(comm_home), disk), os.environ, "box").save(after)
-            except (OSError, Crash):
+            except OSError, Crash:
                 failed = True
             found, faults = store.TerminalRecordStore(CommHome(str(comm_home)), os.environ, "box").load()
             assert faults == [], (step, disk)
