@@ -10,11 +10,6 @@ from __future__ import annotations
 
 import sys
 
-from sot_tui.base.light_typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
 # Control characters become their Unicode control pictures, such as ␛. The C1 controls have none.
 _REPLACEMENTS: dict[int, int] = {code: 0x2400 + code for code in range(0x20)}
 _REPLACEMENTS[0x7F] = 0x2421
@@ -101,17 +96,6 @@ def short_hash(text: str) -> str:
     import hashlib  # noqa: PLC0415  (slow to import)
 
     return hashlib.sha256(text.encode("utf-8", "backslashreplace")).hexdigest()[:16]
-
-
-def is_utf8_locale(environ: Mapping[str, str]) -> bool:
-    """Return whether the locale is UTF-8, so that the terminal can show non-ASCII characters.
-
-    In the C locale Python switches to UTF-8 mode and sets LC_CTYPE itself. That variable is then ignored, because it
-    does not describe the terminal.
-    """
-    variables = ("LC_ALL", "LANG") if sys.flags.utf8_mode else ("LC_ALL", "LC_CTYPE", "LANG")
-    locale = next((environ[name] for name in variables if environ.get(name)), "")
-    return "utf8" in locale.lower().replace("-", "")
 
 
 def sanitize_for_stdout(text: str, descriptor: int = 1) -> str:

@@ -191,6 +191,13 @@ class SotApp(PatchedApp):
 
     # -- events --------------------------------------------------------------------------------------------------------
 
+    def on_load(self) -> None:
+        """Turn off the eager tasks that Textual turns on.
+
+        An eager worker can get its reply before its screen counts as mounted, and would then drop it as too late.
+        """
+        asyncio.get_running_loop().set_task_factory(None)
+
     def on_mount(self) -> None:
         self._unsubscribe = self.machine_state.client.subscribe_to_changes(self.post_fleet_changed)
         self.set_interval(1.0, self._refresh_time_dependent_displays)

@@ -17,7 +17,8 @@ import warnings
 from contextlib import suppress
 
 from sot_tui.base import config as settings, crash_log
-from sot_tui.base.text import is_utf8_locale, sanitize_line
+from sot_tui.base.terminal_locale import is_utf8_locale
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
@@ -208,7 +209,7 @@ async def _paint_agent_list_before_engine_loads(app: SotApp, connection: EngineC
 
 def _make_ascii_filter(config: settings.Config) -> AsciiFilter | None:
     """Return the ASCII-only filter if it is configured or the locale is not UTF-8, else None."""
-    utf8 = is_utf8_locale(os.environ)
+    utf8 = is_utf8_locale()
     requested = config.get_bool("ascii")
     if requested or (not utf8 and config.sources["ascii"] is settings.SettingSource.DEFAULT):
         return AsciiFilter(all_characters=not utf8)

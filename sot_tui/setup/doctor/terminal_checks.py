@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import is_utf8_locale
+from sot_tui.base.terminal_locale import is_utf8_locale
 from sot_tui.caller.tmux_clipboard import EnclosingTmux, query_tmux
 from sot_tui.setup.doctor.finding import DoctorFinding, fault, ok, warn
 
@@ -110,7 +110,7 @@ def _detect_terminal_capabilities() -> TerminalCapabilities:
         term,
         true_colour=os.environ.get("COLORTERM", "") in {"truecolor", "24bit"} or term.endswith("-direct"),
         no_colour=bool(os.environ.get("NO_COLOR")),
-        utf8=is_utf8_locale(os.environ),
+        utf8=is_utf8_locale(),
         size=size,
         tmux=tmux,
     )

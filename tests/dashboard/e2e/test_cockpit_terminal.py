@@ -61,7 +61,7 @@ def walks():
             yield pytest.param(size, mouse, marks=marks, id=f"{size[0]}x{size[1]}-{'mouse' if mouse else 'keys'}")
 
 
-@pytest.mark.parametrize(("size", "mouse"), walks())
+@pytest.mark.parametrize(("size", "mouse"), list(walks()))
 def test_each_daily_task_reaches_the_right_terminal(machine, comm_home, window, size, mouse):
     def do(key, words, from_width=0):
         terminal.click(words) if mouse and size[0] >= from_width else terminal.press(key)

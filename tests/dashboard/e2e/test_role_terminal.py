@@ -117,7 +117,7 @@ def endings():
             yield pytest.param(number, keys, id=f"{number.name}-{keys[0]}", marks=marks)
 
 
-@pytest.mark.parametrize(("number", "keys"), endings())
+@pytest.mark.parametrize(("number", "keys"), list(endings()))
 def test_dashboard_restores_the_terminal_if_told_to_end_while_something_is_open(
     comm_home: Path, open_dashboard: Callable[[], Terminal], number: signal.Signals, keys: list[str]
 ) -> None:

@@ -5,12 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.engine.client import SendMessage
+from sot_tui.screens.app import SotApp
 from sot_tui.screens.events import EventsScreen
 from sot_tui.screens.widgets.lines import LineList
+from tests.support.screens.fleets import EVENTS
 from tests.support.screens.real_engine import OpenDashboard, joined_dashboard, put_entries
+from tests.support.screens.scenes import Scene
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+    from textual.pilot import Pilot
 
 DONE: dict[str, object] = {"state": "done", "done": True, "note": "built", "summary": "built"}
 
@@ -95,3 +100,15 @@ async def test_filtered_events_show_the_matches_and_esc_goes_back_one_step_at_a_
         await opened.until(lambda: list(lines.line_keys) == ["1"])
         await opened.pilot.press("escape", "escape")
         await opened.until(lambda: opened.app.screen is opened.nav)
+
+
+async def test_reply_that_comes_at_once_is_shown_by_a_screen_that_is_just_opening() -> None:
+    """The app is run as in production, because `run_test` starts tasks in another way."""
+    app = SotApp(Scene({}))
+
+    async def count_events(pilot: Pilot[int]) -> None:
+        await pilot.press("e")
+        await pilot.pause()
+        app.exit(len(app.screen.query_one("#events", LineList).line_keys))
+
+    assert await app.run_async(headless=True, size=(100, 30), auto_pilot=count_events) == len(EVENTS)

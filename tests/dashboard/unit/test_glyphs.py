@@ -43,7 +43,7 @@ def test_filtered_line_keeps_its_styles_and_its_ascii_text() -> None:
     assert drawn[1] == Segment("* x", bold)
 
 
-_ASK = "import os; from sot_tui.base.text import is_utf8_locale; print(is_utf8_locale(os.environ))"
+_ASK = "from sot_tui.base.terminal_locale import is_utf8_locale; print(is_utf8_locale())"
 
 
 @pytest.mark.parametrize(
@@ -55,6 +55,8 @@ _ASK = "import os; from sot_tui.base.text import is_utf8_locale; print(is_utf8_l
         ({"LC_ALL": "POSIX", "LANG": "C.UTF-8"}, False),
         ({"LANG": "C.UTF-8"}, True),
         ({"LC_CTYPE": "C.UTF-8"}, True),
+        ({"LC_CTYPE": "UTF-8"}, True),  # what ssh passes on from a Mac
+        ({"LC_CTYPE": "C", "LANG": "C.UTF-8"}, False),
         ({"LC_ALL": "C.utf8"}, True),
         ({"LANG": "C", "LC_CTYPE": "C.UTF-8"}, True),
         ({"LANG": "xx_YY.UTF-8"}, True),

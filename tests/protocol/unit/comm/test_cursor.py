@@ -34,7 +34,7 @@ def cut(lines: int) -> tuple[int, bool]:
 
 @pytest.mark.parametrize(
     ("line", "hashed"),
-    zip(WORKED, ("1146297069-88", "1780864533-88", "3347125749-89", "2750562323-80"), strict=True),
+    list(zip(WORKED, ("1146297069-88", "1780864533-88", "3347125749-89", "2750562323-80"), strict=True)),
 )
 def test_line_hash_matches_the_worked_example(line: bytes, hashed: str) -> None:
     assert compute_line_checksum(line) == hashed

@@ -89,21 +89,6 @@ def test_stderr_on_a_terminal_is_escaped_independently_of_stdout(
         assert shown(FOREIGN) == FOREIGN
 
 
-@pytest.mark.parametrize(
-    ("environ", "speaks"),
-    [
-        ({"LC_ALL": "C", "LANG": "en_US.UTF-8"}, False),
-        ({"LC_ALL": "de_DE.utf8"}, True),
-        ({"LC_CTYPE": "C", "LANG": "en_US.UTF-8"}, bool(sys.flags.utf8_mode)),
-        ({"LC_CTYPE": "C.UTF-8"}, not sys.flags.utf8_mode),
-        ({"LANG": "en_US.UTF-8"}, True),
-        ({}, False),
-    ],
-)
-def test_first_effective_variable_decides_the_locale(environ: dict[str, str], speaks: bool) -> None:
-    assert text.is_utf8_locale(environ) is speaks
-
-
 @pytest.mark.guard
 @pytest.mark.usefixtures("capsys")
 def test_message_line_that_imitates_a_header_is_quoted():
