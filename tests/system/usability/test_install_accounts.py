@@ -161,6 +161,7 @@ def test_nothing_is_left_after_install_use_upgrade_and_removal(anna, tmp_path, w
         anna.message("restarted")
     assert len(anna.run("cat Orchard/started").split()) == 1
 
+    undo = undo.replace("setup --remove", "setup --remove --yes")  # there is no terminal for its question
     anna.run(f"set -e\nsot-tui despawn @Orchard-own\n{undo}{remove}")
     until(lambda: not anna.pids(), lambda: [processes.read_arguments_or_process_name(pid) for pid in anna.pids()])
     anna.run(delete, check=False)
