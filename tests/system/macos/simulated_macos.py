@@ -120,6 +120,7 @@ def _hide_linux():
     for module, names in _LINUX_ONLY.items():
         for name in names:
             vars(module).pop(name, None)
+    os.process_cpu_count = os.cpu_count  # as Python defines it where `sched_getaffinity` is missing
     os.__all__[:] = [name for name in os.__all__ if name in vars(os)]
     builtins.open = io.open = _without_linux_folders(open)
     for name in ("open", "stat", "lstat", "readlink", "listdir", "scandir"):
