@@ -17,7 +17,6 @@ import warnings
 from contextlib import suppress
 
 from sot_tui.base import config as settings, crash_log
-from sot_tui.base.terminal_locale import is_utf8_locale
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.engine.window.connection import EngineConnection
@@ -28,6 +27,7 @@ from sot_tui.screens.glyphs import AsciiFilter
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminals.window_colours import ColourReporter
+from sot_tui.setup.terminal_locale import is_utf8_locale
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""

@@ -43,7 +43,7 @@ def test_filtered_line_keeps_its_styles_and_its_ascii_text() -> None:
     assert drawn[1] == Segment("* x", bold)
 
 
-_ASK = "from sot_tui.base.terminal_locale import is_utf8_locale; print(is_utf8_locale())"
+_ASK = "from sot_tui.setup.terminal_locale import is_utf8_locale; print(is_utf8_locale())"
 
 
 @pytest.mark.parametrize(
