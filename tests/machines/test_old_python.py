@@ -49,6 +49,13 @@ def test_old_environment_is_kept_after_a_failed_install_and_replaced_by_a_good_o
     assert os.listdir(atlas.home / ".local/share") == ["sot-tui"]
 
 
+def test_environment_that_an_interrupted_install_set_aside_is_removed_by_the_next(atlas):
+    add_old_installation(atlas, ".local/share/sot-tui.old")
+    atlas.set_login(PIP_NO_DEPS="1")
+    install(atlas)
+    assert os.listdir(atlas.home / ".local/share") == ["sot-tui"]
+
+
 def test_old_installation_by_pipx_is_left_alone_with_advice(atlas):
     link = add_old_installation(atlas, ".local/share/pipx/venvs/sot-tui")
     with pytest.raises(RefusedError, match="first run this there: pipx uninstall sot-tui"):

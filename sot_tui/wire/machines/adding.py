@@ -62,10 +62,10 @@ case $target in
     if [ -d "$venv" ] && ! is_new_enough "$venv/bin/python"; then
       rm -rf "$venv.old"; mv "$venv" "$venv.old" || exit;
       install_in_venv || {{ rm -rf "$venv"; mv "$venv.old" "$venv"; exit 1; }};
-      rm -rf "$venv.old";
     else
       install_in_venv || exit;
     fi;
+    rm -rf "$venv.old";
     mkdir -p "$bin";
     if [ -L "$program" ] || [ ! -e "$program" ]; then
       ln -sf "$venv/bin/sot-tui" "$program";
