@@ -7,6 +7,7 @@ from tests.compat.release_473d09c import tried
 from tests.compat.release_b0aee30 import night
 from tests.compat.release_b35f239 import old_commands, shop
 from tests.compat.release_d538620 import whole_day
+from tests.compat.release_f219219 import midnight
 from tests.support.machine import machine
 from tests.support.second_machine import other_machines
 
@@ -14,6 +15,7 @@ __all__ = [
     "claude",
     "decided",
     "machine",
+    "midnight",
     "morning",
     "night",
     "old_commands",

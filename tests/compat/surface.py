@@ -11,7 +11,7 @@ import re
 from tests.compat.release import DATA, key_paths, run
 from tests.compat.release_59f187a import read_agent_start
 
-RELEASES = ("b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620")
+RELEASES = ("b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620", "f219219")
 """Those whose record has this form, oldest first."""
 
 

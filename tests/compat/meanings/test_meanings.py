@@ -22,7 +22,7 @@ import pytest
 from tests.compat.meanings.comparison import Correction, find_problems, read_record
 from tests.support.suites import ROOT
 
-RECORDING = Path(__file__).with_name("last_release.json")  # of d538620
+RECORDING = Path(__file__).with_name("last_release.json")  # of f219219
 RECORDED_IN = "/tmp/night"
 CORRECTIONS = []
 
