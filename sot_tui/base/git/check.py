@@ -11,6 +11,7 @@ from sot_tui.base.light_typing import NamedTuple
 MAX_TRIES = 10
 FOLDER_GONE = "Its folder is gone"
 """The summary of a check that has not run for that reason."""
+NO_TESTS = "The check ran no tests"
 
 
 class CheckState(Enum):
@@ -95,6 +96,8 @@ class PassEvidence(NamedTuple):
     base_tests: BaseTestResult | None = None
     """None unless the work changed tests or their settings."""
     search: UntestedSearch | None = None
+    has_no_tests: bool = False
+    """The runner has found no test, as on the base. Nothing has failed, but that is not shown or stored as a pass."""
 
     @property
     def untested(self) -> tuple[Hunk, ...]:
@@ -173,7 +176,7 @@ class WorkCheck(NamedTuple):
     conflicts: tuple[str, ...] | None = None
     """The first few files in which the work conflicts with its base; None if that is not known."""
     project_has_no_check: bool = False
-    """The check was not run because the project has no check."""
+    """The state is `NOT_RUN` because the project has no check, or one that runs no tests."""
     evidence: PassEvidence = PassEvidence()
     turn_end: TurnEnd = TurnEnd()
     doubts: WorkDoubts = WorkDoubts()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.git.check import describe_skipped_tests
+from sot_tui.base.git.check import NO_TESTS, describe_skipped_tests
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import checkout, git
 from sot_tui.work.branches import start_point
@@ -31,8 +31,7 @@ def try_base(context: MergeContext, folder: str, base: str | None = None) -> Bas
         try:
             with locking.lock_repository(context, work_tree.common, gives_way=True):
                 plan = planning.plan_merge_of_committed_work(work_tree, (), start.commit)
-                message = _check(context, plan, name)
-            return BaseResult(has_passed=True, message=message)
+                return _check(context, plan, name)
         except MergeStoppedError as stopped:
             context.raise_if_cancelled()
             if stopped.result.failure is not MergeFailureReason.CANCELLED:
@@ -41,16 +40,19 @@ def try_base(context: MergeContext, folder: str, base: str | None = None) -> Bas
                 return BaseResult(has_passed=False, message=". ".join(filter(None, parts)), output=output)
 
 
-def _check(context: MergeContext, plan: MergePlan, name: str) -> str:
-    """Return the sentence for a pass. A failure raises MergeStoppedError."""
+def _check(context: MergeContext, plan: MergePlan, name: str) -> BaseResult:
+    """A failure raises MergeStoppedError."""
     unapproved = inputs.find_unapproved_command(plan.common, plan.settings)
     if unapproved:
         raise RefusedError(f"its {unapproved} command is not approved")
     tree = git.read_output(plan.source.path, "rev-parse", f"{plan.onto}^{{tree}}")
     if passed_trees.has_passed(plan, tree, FRESH_SECS):
-        return f"The check has just passed on {name}"
+        return BaseResult(has_passed=True, message=f"The check has just passed on {name}")
     passed_trees.forget_pass(plan, tree)
     with workbench.Workbench(locking.give_way_to_merges(context, plan.common)) as bench:
-        skipped = describe_skipped_tests(bench.check(plan, plan.onto, "", None).skipped)
+        evidence = bench.check(plan, plan.onto, "", None)
+    if evidence.has_no_tests:
+        return BaseResult(has_passed=True, message=f"{NO_TESTS} on {name}", has_no_tests=True)
     passed_trees.record_pass(plan, tree)
-    return f"The check passes on {name}, with {skipped or 'no tests reported as skipped'}"
+    skipped = describe_skipped_tests(evidence.skipped) or "no tests reported as skipped"
+    return BaseResult(has_passed=True, message=f"The check passes on {name}, with {skipped}")

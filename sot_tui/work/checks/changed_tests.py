@@ -139,7 +139,7 @@ def run_base_tests(context: MergeContext, plan: MergePlan) -> BaseTestResult:
     swapped = tree_edits.replace_files_in_tree(GitReader(top, git.WRITE_TIMEOUT_S), tree, originals)
     with Workbench(context) as bench:
         outcome = bench.run_tests(plan, tree, swapped)
-    if not outcome.failure:
+    if not outcome.failure or outcome.has_no_tests:  # the work may bring the project's first tests
         return BaseTestResult()
     lines = outcome.lines
     names = output.list_failed_tests(lines)

@@ -9,7 +9,7 @@ import os
 from contextlib import suppress
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.check import FOLDER_GONE, CheckState, PassEvidence, WorkCheck, WorkDoubts
+from sot_tui.base.git.check import FOLDER_GONE, NO_TESTS, CheckState, PassEvidence, WorkCheck, WorkDoubts
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import changes, checkout, git, project
@@ -199,6 +199,9 @@ class TurnCheck:
                 new_evidence = workbench.check_predicted_result(self._context, plan)
             except MergeStoppedError as stopped:
                 return self._report_failure(plan, stopped.result)
+            if new_evidence.has_no_tests:
+                self._check = self._check._replace(project_has_no_check=True, evidence=new_evidence)
+                return self._report(CheckState.NOT_RUN, NO_TESTS)
             # A race in the same work has not gone away because it did not show this time.
             first_failure = new_evidence.first_failure or evidence.first_failure
             evidence = new_evidence._replace(

@@ -85,3 +85,5 @@ class BaseResult(NamedTuple):
     message: str
     output: tuple[str, ...] = ()
     """What a failure printed."""
+    has_no_tests: bool = False
+    """Nothing has failed, so `has_passed` is set, but the user is not told of a pass."""

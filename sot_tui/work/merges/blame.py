@@ -68,11 +68,16 @@ class LandingChecks:
         self.is_halving = False
         self.first_failure = ""
         """What failed in a check that passed at its second run."""
+        self._trees_without_tests: set[str] = set()
 
     def get_base_to_try(self, earlier: list[BuiltTask], plan: MergePlan) -> tuple[str, str] | None:
         """Return the name and commit of the target if a failure is to be tried on it alone, and otherwise None."""
         first = earlier[0].plan if earlier else plan
         return None if self._is_target_sound else (plan.target, first.commits.start)
+
+    def has_found_no_tests(self, chain: list[BuiltTask]) -> bool:
+        trees = [task.built.tree for task in chain if task.changes_target]
+        return bool(trees) and trees[-1] in self._trees_without_tests
 
     def find_culprit(self, chain: list[BuiltTask], passed_count: int) -> tuple[int, MergeResult] | None:
         """Return the index of the first task at fault with its failure, or None if all pass together.
@@ -139,7 +144,7 @@ class LandingChecks:
         tree = task.built.tree
         self.has_run = True
         try:
-            failure = self._bench.check(task.plan, task.built.commit, tree, base, once=once).first_failure
+            evidence = self._bench.check(task.plan, task.built.commit, tree, base, once=once)
         except MergeStoppedError as stopped:
             reason = stopped.result.failure
             if reason is MergeFailureReason.CANCELLED or (base and reason is MergeFailureReason.PROJECT):
@@ -149,6 +154,9 @@ class LandingChecks:
             if base:
                 self._is_target_sound = True
             return
+        if evidence.has_no_tests:
+            self._trees_without_tests.add(tree)
+        failure = evidence.first_failure
         # A tree that failed before and passes now has a flaky check, which the user is told about.
         earlier = self._errors.get(tree)
         if earlier:

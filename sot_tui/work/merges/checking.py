@@ -11,6 +11,7 @@ from sot_tui.base.git.check import PassEvidence
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project
+from sot_tui.work.checks import totals
 from sot_tui.work.checks.output import count_skipped_tests, excerpt_failure, pick_failure_line
 from sot_tui.work.checks.steps import keep_only_tests
 from sot_tui.work.merges import prompts
@@ -33,6 +34,7 @@ _CHECK = MergeFailureReason.CHECK
 class StepOutcome(NamedTuple):
     """How one run of the set-up or the check ended."""
 
+    step: MergeFailureReason
     failure: str = ""
     """How the step failed, such as `failed (exit 1)`; empty if it passed."""
     code: int = 0
@@ -48,12 +50,20 @@ class StepOutcome(NamedTuple):
         """What the agent and the user are shown of a failure."""
         return excerpt_failure(self.lines)
 
+    @property
+    def has_no_tests(self) -> bool:
+        """Whether the check has found no test, and has not failed for any other reason."""
+        is_unfinished = bool(self.failure) and not self.code
+        return self.step is _CHECK and not is_unfinished and totals.has_no_tests(self.lines, self.code)
+
 
 def _shorten_output(printed: bytearray) -> None:
-    """Keep the output within its limit. The part that has to go may hold the cause, so its excerpt stays."""
+    """Keep the output within its limit. The part that has to go may hold the cause or totals, and those stay."""
     if len(printed) > 2 * _KEPT_BYTES:
         older = project.split_output_into_lines(bytes(printed[:-_KEPT_BYTES]))
-        printed[:-_KEPT_BYTES] = "\n".join(excerpt_failure(older)).encode()
+        excerpt = excerpt_failure(older)
+        dropped_totals = [line for line in totals.keep_totals(older) if line not in excerpt]
+        printed[:-_KEPT_BYTES] = "\n".join(dropped_totals + excerpt).encode()
 
 
 class ScratchCommands:
@@ -89,10 +99,13 @@ class ScratchCommands:
             self._context.begin_stage(MergeStage.SETUP)
         outcome = self._run_setup()
         if outcome.failure:
-            raise self._explain_failure(_SETUP, outcome, base)
+            raise self._explain_failure(outcome, base)
 
-    def check(self, base: tuple[str, str] | None, *, once: bool) -> PassEvidence:
-        """Run the check, and return the evidence of its pass. A failure gets a second run, unless `once`."""
+    def check(self, base: tuple[str, str] | None, *, once: bool, start: tuple[str, str] | None = None) -> PassEvidence:
+        """Run the check, and return the evidence of its pass. A failure gets a second run, unless `once`.
+
+        A run without tests is compared with `base`, or else with `start`, where the landing began.
+        """
         self._context.begin_stage(MergeStage.CHECK)
         self._refuse_foreign_code()
         copied = disposable.read_record(self._scratch.working_copy.git_folder)
@@ -100,16 +113,31 @@ class ScratchCommands:
         if warning:
             self._context.on_output(f"{warning}\n".encode())
         commit = self._scratch.read_git_output("rev-parse", "HEAD")
-        outcome = self._run(_CHECK)
+        first = self._run(_CHECK)
         self._refuse_foreign_code()  # the check may have linked packages itself
-        if not outcome.failure:
-            return PassEvidence("", warning, count_skipped_tests(outcome.lines))
-        may_be_flaky = outcome.code not in {0, _COMMAND_NOT_FOUND}
-        if once or not may_be_flaky or self._run_afresh(MergeStage.RERUN, commit, _CHECK):
-            raise self._explain_failure(_CHECK, outcome, base)
-        return PassEvidence(
-            pick_failure_line(outcome.lines) or f"It {outcome.failure}", warning, count_skipped_tests(outcome.lines)
-        )
+        may_be_flaky = first.code not in {0, _COMMAND_NOT_FOUND} and not first.has_no_tests
+        last = self._run_afresh(MergeStage.RERUN, commit, _CHECK) if may_be_flaky and not once else first
+        evidence = PassEvidence(warning=warning, skipped=count_skipped_tests(first.lines))
+        if last.has_no_tests:
+            self._raise_if_tests_have_vanished(last, base or start)
+            return evidence._replace(has_no_tests=True)
+        if last.failure:
+            raise self._explain_failure(first, base)
+        if first.failure:
+            return evidence._replace(first_failure=pick_failure_line(first.lines) or f"It {first.failure}")
+        return evidence
+
+    def _raise_if_tests_have_vanished(self, outcome: StepOutcome, base: tuple[str, str] | None) -> None:
+        """Fail a run without tests if the work is the cause. Hiding the tests would otherwise end any failure."""
+        if base is None:
+            return
+        name, commit = base
+        on_base = self._run_afresh(MergeStage.BASE, commit, _CHECK)
+        if on_base.step is _CHECK and totals.has_tests(on_base.lines):
+            failure = f"ran no tests, although {name} has some"
+            raise self._explain_failure(outcome._replace(failure=failure, code=0), None)
+        if outcome.failure and not on_base.failure:
+            raise self._explain_failure(outcome, None)
 
     def run_tests(self, swapped: str) -> StepOutcome:
         """Run the set-up and the check's tests, once and quietly. The tree `swapped`, if any, goes in between."""
@@ -147,7 +175,7 @@ class ScratchCommands:
         self._tear_down()
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
-            return StepOutcome()
+            return StepOutcome(_SETUP)
         outcome = self._run_setup_command()
         if outcome.code and settings.generated and not scratch.is_new:  # it may work only in a new worktree
             self._tear_down()
@@ -207,7 +235,7 @@ class ScratchCommands:
         except TimeoutError:
             code = 0
             failure = f"did not finish in {format_age(self._time_limit)}"
-        return StepOutcome(failure, code, bytes(printed))
+        return StepOutcome(step, failure, code, bytes(printed))
 
     def _refuse_foreign_code(self) -> None:
         """Raise MergeStoppedError if the check would test another checkout's code instead of the merge result."""
@@ -216,14 +244,13 @@ class ScratchCommands:
         if cause:
             raise MergeStoppedError(MergeFailureReason.PROJECT, f"The check was refused: {cause}")
 
-    def _explain_failure(
-        self, step: MergeFailureReason, outcome: StepOutcome, base: tuple[str, str] | None
-    ) -> MergeStoppedError:
+    def _explain_failure(self, outcome: StepOutcome, base: tuple[str, str] | None) -> MergeStoppedError:
         """Return the error for a failed step, after trying the step on `base` to see whose failure it is.
 
         The message also names the ignored and uncommitted files that the scratch worktree lacked, as likely causes.
         """
         plan = self._scratch.plan
+        step = outcome.step
         message = f"The {step.value} {outcome.failure}"
         missing = self._list_missing_ignored_paths()
         left_out = plan.files_left_out
@@ -233,7 +260,7 @@ class ScratchCommands:
             ran_without = (
                 f". It ran without {len(left_out):,} uncommitted {files}: {join_names_with_limit(left_out, 3)}"
             )
-        if base and self._run_afresh(MergeStage.BASE, base[1], step) is step:
+        if base and self._fails_on_base(step, base[1]):
             message += f", and also fails on {base[0]} alone{self._describe_what_is_missing(missing, outcome)}"
             step = MergeFailureReason.PROJECT
             prompt = ""
@@ -247,17 +274,21 @@ class ScratchCommands:
         error.result = error.result._replace(ran_without_files=bool(left_out))
         return error
 
-    def _run_afresh(self, stage: MergeStage, commit: str, last: MergeFailureReason) -> MergeFailureReason | None:
-        """Run the steps up to `last` on a commit, without what earlier runs left. Return the one that fails."""
+    def _fails_on_base(self, step: MergeFailureReason, commit: str) -> bool:
+        """A base that only lacks tests does not fail, so the first tests that a task adds are its own to fix."""
+        outcome = self._run_afresh(MergeStage.BASE, commit, step)
+        return outcome.step is step and bool(outcome.failure) and not outcome.has_no_tests
+
+    def _run_afresh(self, stage: MergeStage, commit: str, last: MergeFailureReason) -> StepOutcome:
+        """Run the steps up to `last` on a commit, without what earlier runs left. Return the last one that ran."""
         self._context.begin_stage(stage)
         self._tear_down()
         self._is_quiet = True
         self._scratch.is_new = False
         self._scratch.run_git_without_hooks("reset", "--quiet", "--hard", commit)
         self._scratch.restore_files()
-        if self._run_setup().failure:
-            return _SETUP
-        return _CHECK if last is _CHECK and self._run(_CHECK).failure else None
+        outcome = self._run_setup()
+        return outcome if outcome.failure or last is _SETUP else self._run(_CHECK)
 
     def _list_missing_ignored_paths(self) -> list[str]:
         """List what the user's checkout has and the scratch worktree lacks, with files such as `.env` first."""

@@ -11,6 +11,7 @@ import os
 from contextlib import contextmanager, suppress
 
 from sot_tui.base.errors import SotError, describe_error
+from sot_tui.base.git.check import NO_TESTS
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git, offering
@@ -158,6 +159,9 @@ class _Landing:
                 if chain:
                     self._report_staying_tasks()
                     results = self._offer(chain, old) or self._move_and_clean_up(chain, old)
+                    if self._checks.has_found_no_tests(chain):
+                        last = results[chain[-1].position]
+                        results[chain[-1].position] = last._replace(message=f"{last.message}. {NO_TESTS}")
         except (SotError, OSError) as error:
             self._fail_the_rest(error)
         for position, failure in self._failures.items():

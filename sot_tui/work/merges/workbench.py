@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from sot_tui.base.git.check import NO_TESTS
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
 from sot_tui.work.merges import dry_run, inspection, locking, passed_trees, relocking
@@ -118,7 +119,8 @@ class Workbench:
             scratch.plan = plan
             if self._set_up_tree != tree:
                 commands.set_up(base)
-            evidence = commands.check(base, once=once)
+            start = (self._plans[0].target, self._plans[0].commits.start) if self._plans else None
+            evidence = commands.check(base, once=once, start=start)
         finally:
             self._close()  # the check may have changed anything there
         passed_trees.record_duration(plan, self._context.home.clock.monotonic() - began)
@@ -155,8 +157,10 @@ def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: 
     if plan.settings.check:
         with locking.lock_repository(context, plan.common), Workbench(context) as bench:
             on_branch = plan._replace(target=plan.source.branch, source=plan.source._replace(head=commit))
-            failure = bench.check(on_branch, commit, "", (plan.target, plan.commits.fork)).first_failure
-            if failure:
+            evidence = bench.check(on_branch, commit, "", (plan.target, plan.commits.fork))
+            if evidence.has_no_tests:
+                context.on_output(f"\n{NO_TESTS}\n".encode())
+            if failure := evidence.first_failure:
                 context.on_output(f"\nThe check passed only at its second run. First: {failure}\n".encode())
 
 

@@ -35,6 +35,7 @@ from sot_tui.fleet.planned.warnings import trials as warnings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work import removal
 from sot_tui.work.checks.inputs import read_approved_check
+from sot_tui.work.checks.totals import has_no_tests
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -172,6 +173,8 @@ class AgentTrials:
                 answer = agent.evidence.session.answer
                 return failures.describe_stop(task, status, answer, has_prompt=not awaits_first_prompt(agent))
             if run and run.exit_code == 0:
+                return None
+            if run and run.exit_code and has_no_tests(run.output, run.exit_code):  # the agent could run the check
                 return None
             if run and (run.exit_code or has_stopped):
                 check = await self._core.pool.run(read_approved_check, task.project)

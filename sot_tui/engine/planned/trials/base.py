@@ -56,6 +56,8 @@ async def examine_base(context: CommandContext, request: PlanTasks, task: Planne
         return BaseReport(name, warnings, base.subject)
     if trial.result is None:
         return BaseReport(f"{name}, whose check is running", warnings, base.subject, is_on_trial=True)
+    if trial.result.has_no_tests:
+        return BaseReport(f"{name}, whose check runs no tests", warnings, base.subject)
     if trial.result.has_passed:
         return BaseReport(f"{name}, which passes its check", warnings, base.subject)
     failure = project_warnings.warn_of_failing_base(trial.result.message, trial.result.output)
