@@ -62,9 +62,8 @@ def assert_offer_lands_with_its_check_and_its_warning(midnight):
 
 
 def assert_list_on_the_server_goes_on(midnight):
-    atlas = midnight.home / "atlas"
-    (atlas / "hold").unlink()
-    until(lambda: {"Add returns", "Add wrap"} <= set(git(atlas / "src/shop", "log", "--branches", "--format=%s")))
+    copy = midnight.home / "atlas/src/shop"
+    until(lambda: {"Add returns", "Add wrap"} <= set(git(copy, "log", "--branches", "--format=%s")))
 
 
 def assert_hook_that_a_setup_added_is_removed_with_its_worktree(midnight):
@@ -79,6 +78,7 @@ def assert_hook_that_a_setup_added_is_removed_with_its_worktree(midnight):
 @pytest.mark.shorten(judge, POLL_SECS=0.2)
 @pytest.mark.shorten(routes, CONNECT_SECS=0.2)
 def test_daemons_take_over_the_stored_night_and_carry_it_on(midnight):
+    (midnight.home / "atlas/hold").unlink()
     midnight.start()
     assert_tasks_keep_their_ids_and_phases(midnight)
     assert_tasks_keep_their_sandbox_or_its_lack(midnight)
