@@ -12,6 +12,8 @@ import pytest
 from sot_tui.agents import catalog, conversations
 from sot_tui.agents.project_rules import AgentInProject
 from sot_tui.agents.report import BLOCKED
+from sot_tui.agents.sandboxes.claude import ClaudeSandbox
+from sot_tui.agents.sandboxes.codex import CodexSandbox
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
     CALL,
@@ -21,6 +23,7 @@ from sot_tui.agents.transcripts.reading.entries import (
     TranscriptEntry as Entry,
 )
 from sot_tui.base import paths
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.engine.client import HandOverWork, PlanHandOver
 from sot_tui.engine.limits import continuing, hand_over_notes, successors
@@ -117,6 +120,45 @@ async def rows(engine, tmp_path, monkeypatch):
 async def hand_over(engine, secs=2):
     assert (await engine.run_command(REQUEST)).succeeded
     await sleep(secs)
+
+
+@pytest.fixture
+def confined(rows, tmp_path, monkeypatch):
+    """Put the first agent in its sandbox, install pi, and return how the user's shell calls an agent."""
+    (tmp_path / "pi").touch(0o755)
+    rows.update(arguments=ClaudeSandbox().apply(()))
+    call = SimpleNamespace(environ=os.environ, arguments=(), program="", script="")
+    monkeypatch.setattr(successors.agent_shell, "read_agent_shell", lambda *_: SimpleNamespace(call=call))
+    monkeypatch.setattr(CodexSandbox, "try_out", lambda *_: None)
+    return call
+
+
+@pytest.mark.usefixtures("confined")
+async def test_sandboxed_work_goes_only_to_an_agent_in_its_own_sandbox(engine, rows):
+    assert (await engine.run_command(PlanHandOver("api"))).successors == ("codex",)
+    refusal = await engine.run_command(HandOverWork("api", "pi"))
+    assert refusal.message.startswith("This work runs in a sandbox, and 'pi' has none")
+    assert not rows.actions
+    await hand_over(engine)
+    assert CodexSandbox().is_in(rows.changes["arguments"])
+
+
+@pytest.mark.usefixtures("confined")
+async def test_work_outside_a_sandbox_may_go_to_any_agent(engine, rows):
+    rows.update(arguments=())
+    assert (await engine.run_command(PlanHandOver("api"))).successors == ("codex", "pi")
+
+
+async def test_successor_whose_sandbox_would_not_hold_is_refused(engine, rows, confined, monkeypatch):
+    def fail(*_):
+        raise RefusedError("no namespaces")
+
+    confined.arguments = ("--add-dir", "/")
+    assert "cannot be combined with the option --add-dir" in (await engine.run_command(REQUEST)).message
+    confined.arguments = ()
+    monkeypatch.setattr(CodexSandbox, "try_out", fail)
+    assert "The sandbox of Codex does not work: no namespaces" in (await engine.run_command(REQUEST)).message
+    assert not rows.actions
 
 
 async def test_hand_over_that_cannot_work_is_refused_and_the_agent_keeps_running(engine, rows, monkeypatch):

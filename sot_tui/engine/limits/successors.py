@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, catalog, conversations, custom_agents
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.installed import find_installed_program
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.race_points import notify_test_of_race_point
@@ -50,7 +51,9 @@ from sot_tui.work.reviews.reviewer_run import locate_agent
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from sot_tui.agents.definition import Argv
     from sot_tui.agents.project_rules import AgentInProject
+    from sot_tui.comm.home import CommHome
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.prompts.queues import PromptQueueStore
     from sot_tui.fleet.agent_view import AgentView
@@ -92,7 +95,7 @@ class HandOverService:
             raise RefusedError(f"{self._name(row.id)} is already being handed over")
         if os.path.realpath(agent.work_folder) != os.path.realpath(row.root):  # noqa: ASYNC240  (two local paths)
             raise RefusedError(f"It has moved to {agent.work_folder}. End it, and start another agent there")
-        successors = await self._in_thread(self._list_successors, caller_pid)
+        successors = await self._in_thread(self._list_successors, row, caller_pid)
         notes = f"{hand_over_folder(self._core.environ, row.id)}/{row.run[-6:] or 'notes'}.md"
         return HandOverPlan(successors, hand_over_notes.build_first_prompt(agent, notes), notes)
 
@@ -100,14 +103,20 @@ class HandOverService:
         """Begin a hand-over, and return a sentence that says so."""
         async with self._request_lock:
             plan = await self.plan(command.row, command.caller_pid)
+            (row, agent) = self._find(command.row)
+            if _is_sandboxed(row) and not get_adapter(command.agent).load_sandbox():
+                raise RefusedError(f"This work runs in a sandbox, and '{command.agent}' has none")
             if command.agent not in plan.successors:
                 raise RefusedError(f"'{command.agent}' is not installed, or cannot be prompted")
             if command.notes not in {"", plan.notes}:
                 raise RefusedError("The agent was restarted meanwhile; nothing was changed")
             prompt = validate_prompt_text(command.prompt or plan.prompt)
-            (row, agent) = self._find(command.row)
             first = AgentLaunch(row.agent, row.account, row.arguments, row.program)
-            successor = _plan_successor(first, command.agent, os.path.dirname(plan.notes))
+            # The same agent keeps its account and options. Another would not understand them, and gets its defaults.
+            successor = first if command.agent == first.agent else AgentLaunch(command.agent)
+            if successor is not first and _is_sandboxed(row):
+                successor = await self._confine(row, successor, command.caller_pid)
+            successor = _allow_reading(successor, os.path.dirname(plan.notes))
             try:
                 denied = await self._write_notes(row, agent, successor, plan.notes, command.caller_pid)
             except (OSError, SotError) as error:
@@ -128,6 +137,16 @@ class HandOverService:
         left_out = f", without the answers so far, as it may not read {sanitize_line(denied)}" if denied else ""
         return f"Handing {self._name(row.id)} over to {_agent_name(successor)}{left_out}"
 
+    async def _confine(self, row: Row, successor: AgentLaunch, caller_pid: int) -> AgentLaunch:
+        """Put a successor in its sandbox, once a trial has shown that it works here."""
+        rows = self._terminals.require_rows()
+        environ = await rows.restarts.choose_successor_environment(row.id, successor.agent, caller_pid)
+        try:
+            argv = await self._in_thread(_try_sandbox, self._core.home, environ, row.cwd, successor.agent)
+        except SotError as error:
+            raise RefusedError(f"The sandbox of {_agent_name(successor)} does not work: {error.message}") from error
+        return successor._replace(arguments=argv)
+
     async def _write_notes(self, row: Row, agent: AgentView, successor: AgentLaunch, path: str, caller_pid: int) -> str:
         rows = self._terminals.require_rows()
         environ = await rows.restarts.choose_successor_environment(row.id, successor.agent, caller_pid)
@@ -140,11 +159,12 @@ class HandOverService:
         write = partial(hand_over_notes.write_notes, self._core, agent, path)
         return await self._in_thread(lambda: write(locate(row), locate(successor)))
 
-    def _list_successors(self, caller_pid: int) -> tuple[str, ...]:
+    def _list_successors(self, row: Row, caller_pid: int) -> tuple[str, ...]:
         environ = self._read_environment(caller_pid)
         known = custom_agents.load_agent_definitions(self._core.home.disk, environ)
         installed = dict(launch.list_available_agents(known, environ))
-        return tuple(key for key in installed if key in catalog.BUILT_IN and key not in known.errors)
+        usable = [key for key in installed if key in catalog.BUILT_IN and key not in known.errors]
+        return tuple(key for key in usable if get_adapter(key).load_sandbox() or not _is_sandboxed(row))
 
     # -- steps. Each returns the next, or None at the end --------------------------------------------------------------
 
@@ -327,14 +347,28 @@ class HandOverService:
         return bool(record and record.reason)
 
 
-def _plan_successor(first: AgentLaunch, agent: str, notes_folder: str) -> AgentLaunch:
-    """The same agent keeps its account and options. Another would not understand them, and gets its defaults."""
-    definition = catalog.get_agent_definition(agent)
-    successor = first if agent == first.agent else AgentLaunch(agent)
-    first_sandbox = get_adapter(first.agent).load_sandbox()
+def _is_sandboxed(row: Row) -> bool:
+    sandbox = get_adapter(row.agent).load_sandbox()
+    return sandbox is not None and sandbox.is_in(row.arguments)
+
+
+def _try_sandbox(home: CommHome, environ: Mapping[str, str], folder: str, agent: str) -> Argv:
+    """Return the arguments that confine an agent. Raises RefusedError if they would not."""
     sandbox = get_adapter(agent).load_sandbox()
-    if successor is not first and sandbox and first_sandbox and first_sandbox.is_in(first.arguments):
-        successor = successor._replace(arguments=sandbox.apply(()))  # work that was confined stays so
+    table = custom_agents.load_agent_definitions(home.disk, environ).tables[agent]
+    call = agent_shell.read_agent_shell(home, environ, folder, agent, "").call
+    program = find_installed_program(table._replace(program=call.program or table.program), call.environ)
+    if sandbox is None or not program:
+        raise RefusedError("it is not installed")
+    # A start replaces the mode of an alias, but a function passes on its arguments itself.
+    added = call.arguments if call.script else arguments.strip_permission_mode(table, call.arguments)
+    argv = sandbox.apply((), (*table.start, *added))
+    sandbox.try_out(program, call.environ, folder)
+    return argv
+
+
+def _allow_reading(successor: AgentLaunch, notes_folder: str) -> AgentLaunch:
+    definition = catalog.get_agent_definition(successor.agent)
     kept = arguments.select_arguments_for_restart(definition, successor.arguments)
     reading = tuple(word.replace("{folder}", notes_folder) for word in definition.allow_reading)
     return successor._replace(arguments=kept if set(reading) <= set(kept) else (*kept, *reading))
