@@ -20,9 +20,12 @@ if TYPE_CHECKING:
 
 RECORD_FILE = "sot-tui-brought"
 """The file in a worktree's git folder that lists each disposable file as `SIGNATURE PATH` and a NUL."""
+OWN_BUILD_FOLDER = ".sot-tui-build"
+"""Takes the builds of a project that has no ignored folder for them."""
 _WHOLE_FOLDER = "folder"
 _CACHE = re.compile(
-    r"(?:^|/)(?:(?:__pycache__|\.(?:pytest|mypy|ruff)_cache)/|(?:\.DS_Store|\.eslintcache|\.coverage)$)"
+    r"(?:^|/)(?:(?:__pycache__|\.(?:pytest|mypy|ruff)_cache|\.(?:turbo|nx)/cache|\.nx/workspace-data"
+    rf"|{re.escape(OWN_BUILD_FOLDER)})/|(?:\.DS_Store|\.eslintcache|\.coverage)$)"
 )
 """Paths that are never anyone's work, even in a project that forgot to ignore them."""
 _CACHE_IF_IGNORED = re.compile(

@@ -19,7 +19,7 @@ from sot_tui.base.text import short_hash
 from sot_tui.work import git, project_environment, worktrees
 from sot_tui.work.project_environment import find_checkout_above, holds_home
 from sot_tui.work.shell import variables
-from sot_tui.work.working_copy import ports, python_environments
+from sot_tui.work.working_copy import build_folders, ports, python_environments
 from sot_tui.work.working_copy.python_startup import sitecustomize
 
 if TYPE_CHECKING:
@@ -32,8 +32,8 @@ WORKTREE_VARIABLES = (ports.VARIABLE, sitecustomize.CHECKOUTS_VARIABLE, _BORROWE
 _OVERLAY_PREFIX = "sot-tui-python-"
 _SOURCE_VARIABLES = frozenset({"GOWORK", "UV_PROJECT", "PERL5LIB", "RUBYLIB", "BUNDLE_GEMFILE"})
 """Variables that locate source code, besides those whose names end in PATH."""
-_OUTPUT_VARIABLES = frozenset({"UV_PROJECT_ENVIRONMENT", "CARGO_TARGET_DIR", "CARGO_BUILD_TARGET_DIR"})
-"""With an absolute path in one of these, checkouts overwrite and run each other's builds."""
+_UV_ENVIRONMENT = "UV_PROJECT_ENVIRONMENT"
+"""With an absolute path in it, checkouts overwrite and run each other's installs."""
 
 
 class WorkingCopy(NamedTuple):
@@ -94,7 +94,7 @@ class WorkingCopy(NamedTuple):
         redirected = {
             name: self._redirect_variable(environ, name)
             for name, value in environ.items()
-            if not (name in _OUTPUT_VARIABLES and value.startswith("/"))
+            if not (name == _UV_ENVIRONMENT and value.startswith("/"))
         }
         result = project_environment.strip_other_project_variables(redirected | {"PWD": "/"}, self.top)
         result |= {"PWD": self.top, ports.VARIABLE: str(ports.reserve_ports(self.top))}
@@ -115,7 +115,7 @@ class WorkingCopy(NamedTuple):
             result[sitecustomize.CHECKOUTS_VARIABLE] = "\n".join((self.top, *self.others))
             _prepend(result, "PYTHONPATH", python_environments.STARTUP_FOLDER)
             _prepend(result, "PATH", *(f"{self.top}/{name}/bin" for name in VENV_FOLDERS))
-        return result
+        return build_folders.isolate_builds(self.top, result)
 
     def _redirect_variable(self, environ: Mapping[str, str], name: str) -> str:
         """Return a variable's value, with other checkouts' paths replaced if it locates code or direnv set it."""

@@ -17,6 +17,7 @@ from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.engine.terminals.environment.agent_accounts import choose_account
 from sot_tui.work import project_environment
 from sot_tui.work.shell.running import COMMANDS_VARIABLE, NO_TMUX_SERVER
+from sot_tui.work.working_copy.build_folders import drop_worktree_builds
 from sot_tui.work.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries
 
 if TYPE_CHECKING:
@@ -113,7 +114,7 @@ def build_environment(
     engine_info: EngineLocations,
     project_env: Mapping[str, str] | None = None,
 ) -> dict[str, str]:
-    source = project_env or project_environment.strip_other_project_variables(environ, row.root)
+    source = project_env or drop_worktree_builds(project_environment.strip_other_project_variables(environ, row.root))
     own = WORKTREE_VARIABLES if project_env else ()
     inherited = {name: value for name, value in source.items() if name in own or is_inherited_variable(name)}
     # The user may start Claude Code manually in any row.
