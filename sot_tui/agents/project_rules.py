@@ -9,6 +9,7 @@ import json
 import os
 import re
 from glob import glob
+from itertools import product
 
 from sot_tui.agents import arguments, claude, codex
 from sot_tui.agents.adapters.permissions import read_settings
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 _ALWAYS = 1 << 20
 """A rank above that of any path, for a rule that nothing overrides."""
 _WILDCARDS = {"**/": "(?:.*/)?", "**": ".*", "*": "[^/]*", "?": "[^/]", "{": "(?:", "}": ")"}
+_SANDBOX_KEYS = {"denyRead": ("deny", "Read"), "denyWrite": ("deny", "Edit"), "allowRead": ("allow", "Read")}
 
 
 class AgentInProject(NamedTuple):
@@ -56,6 +58,43 @@ class ReadRule(NamedTuple):
     denies: bool
     pattern: str
     """An absolute glob."""
+    profile: str = ""
+    """The permission profile of Codex's that it belongs to, if any."""
+
+
+class PathRule(NamedTuple):
+    """One of Claude Code's rules about files."""
+
+    kind: str
+    """`deny`, `ask`, or `allow` for a path that its sandbox may read inside a denied one."""
+    tool: str
+    """`Read` or `Edit`."""
+    globs: tuple[str, ...]
+    """Its pattern as an absolute glob, with and without links resolved."""
+    exceptions: tuple[str, ...] = ()
+    """The globs that rules like `Read(!.env.example)` take out of it."""
+
+
+class _ClaudeSource(NamedTuple):
+    """Claude Code's settings from one file or option."""
+
+    folder: str
+    """What a pattern with one leading slash is relative to."""
+    settings: dict[str, Any]
+
+    def list_patterns(self, kind: str, tool: str) -> list[str]:
+        """Return what stands in the brackets of each rule for a tool, or "" for a rule without them."""
+        text = "\n".join(map(str, _as_list(get_nested_value(self.settings, "permissions", kind))))
+        return [pattern.strip() for pattern in re.findall(rf"(?m)(?<![^\s,=]){tool}(?:\((.*?)\))?(?![^\s,])", text)]
+
+    def list_sandbox_paths(self) -> Iterator[tuple[str, str, str]]:
+        """Yield each path in the sandbox's settings, after the kind and the tool of the rule that is like it."""
+        for key, (kind, tool) in _SANDBOX_KEYS.items():
+            for path in _as_list(get_nested_value(self.settings, "sandbox", "filesystem", key)):
+                yield kind, tool, str(path)
+        for entry in _as_list(get_nested_value(self.settings, "sandbox", "credentials", "files")):
+            if path := get_nested_value(entry, "path"):
+                yield "deny", "Read", str(path)
 
 
 class DeniedFiles:
@@ -72,7 +111,7 @@ class DeniedFiles:
             is_own = key == agent.key
             if is_own or not only_own:
                 by_rank = sorted(set(list_rules(agent)), reverse=True)
-                rules = [(rule, _compile_glob(rule.pattern)) for rule in by_rank]
+                rules = [(rule, compile_glob(rule.pattern)) for rule in by_rank]
                 self._rules.append(
                     [(rule, pattern) for rule, pattern in rules if is_own or not self._covers_top(pattern)]
                 )
@@ -91,6 +130,9 @@ class DeniedFiles:
 
 
 def load_settings(path: str) -> dict[str, Any]:
+    # A sandbox puts an empty file in place of a missing settings file, or of its folder.
+    if any(os.path.isfile(place) and not os.path.getsize(place) for place in (path, os.path.dirname(path))):
+        return {}
     settings = read_settings(path)
     if not isinstance(settings, dict):
         raise RefusedError(f"{path} cannot be read, so its rules are not known")
@@ -98,29 +140,75 @@ def load_settings(path: str) -> dict[str, Any]:
 
 
 def list_claude_option_settings(agent: AgentInProject) -> Iterator[dict[str, Any]]:
+    return (source.settings for source in _list_claude_option_sources(agent))
+
+
+def _list_claude_option_sources(agent: AgentInProject) -> Iterator[_ClaudeSource]:
     for option in agent.list_options(claude.TABLE, "--settings"):
         # The option's value is either JSON or the path of a file.
         try:
-            yield dict(json.loads(option.value))
+            yield _ClaudeSource(agent.originals[-1], dict(json.loads(option.value)))
         except ValueError, TypeError:
-            yield load_settings(os.path.join(agent.originals[-1], expand_home(option.value, agent.environ)))
+            path = os.path.join(agent.originals[-1], expand_home(option.value, agent.environ))
+            yield _ClaudeSource(os.path.dirname(path), load_settings(path))
 
 
-def _read_claude_restrictions(agent: AgentInProject) -> str:
-    """Return the deny and ask rules from every source, as lines of text."""
+def _list_claude_sources(agent: AgentInProject) -> Iterator[_ClaudeSource]:
     definition = claude.TABLE
-    folders = {*agent.folders, *agent.originals}
     own = definition.config_folder(agent.environ)
-    files = [f"{own}/{name}" for name in (*definition.settings, "remote-settings.json")]
-    files += [f"{folder}/{name}" for folder in folders for name in definition.project_settings]
-    files += [path for pattern in definition.managed_settings for path in glob(pattern)]
-    texts = [
-        " ".join(option.words) for option in agent.list_options(definition, "--disallowedTools --disallowed-tools")
-    ]
-    for settings in (*map(load_settings, files), *list_claude_option_settings(agent)):
-        for kind in ("deny", "ask"):  # `ask` counts as a denial, since nobody is there to answer
-            texts += map(str, _as_list(get_nested_value(settings, "permissions", kind)))
-    return "\n".join(texts)
+    for name in definition.settings:
+        yield _ClaudeSource(own, load_settings(f"{own}/{name}"))
+    for folder in dict.fromkeys((*agent.folders, *agent.originals)):
+        for name in definition.project_settings:
+            yield _ClaudeSource(folder, load_settings(f"{folder}/{name}"))
+    managed = [path for pattern in definition.managed_settings for path in glob(pattern)]
+    for path in (f"{own}/remote-settings.json", *managed):
+        yield _ClaudeSource(agent.originals[-1], load_settings(path))
+    options = agent.list_options(definition, "--disallowedTools --disallowed-tools")
+    yield _ClaudeSource(agent.originals[-1], {"permissions": {"deny": [" ".join(option.words) for option in options]}})
+    yield from _list_claude_option_sources(agent)
+
+
+def _list_restrictions(agent: AgentInProject, tool: str) -> Iterator[str]:
+    """Yield the patterns of a tool's deny and ask rules. `ask` counts as a denial, since nobody is there to answer."""
+    for source in _list_claude_sources(agent):
+        yield from source.list_patterns("deny", tool)
+        yield from source.list_patterns("ask", tool)
+
+
+def list_claude_path_rules(agent: AgentInProject) -> Iterator[PathRule]:
+    """Yield the rules that name paths, each with the meaning that Claude Code gives it in the main checkout."""
+    for source in _list_claude_sources(agent):
+        for kind, tool in product(("deny", "ask"), ("Read", "Edit")):
+            patterns = [pattern for pattern in source.list_patterns(kind, tool) if pattern]
+            exceptions = [pattern[1:] for pattern in patterns if pattern.startswith("!")]
+            spared = tuple(path for pattern in exceptions for path in _resolve_claude_pattern(pattern, agent, ""))
+            for pattern in patterns:
+                if pattern.startswith(("/", "~")):
+                    yield PathRule(kind, tool, _resolve_claude_pattern(pattern, agent, source.folder))
+                elif not pattern.startswith("!"):
+                    yield PathRule(kind, tool, _resolve_claude_pattern(pattern, agent, ""), spared)
+        for kind, tool, path in source.list_sandbox_paths():
+            absolute = os.path.join(escape_glob(source.folder), expand_home(path, agent.environ))
+            yield PathRule(kind, tool, _list_spellings(absolute))
+
+
+def _resolve_claude_pattern(pattern: str, agent: AgentInProject, source_folder: str) -> tuple[str, ...]:
+    if pattern.startswith(("//", "~")):
+        return _list_spellings(expand_home(pattern, agent.environ))
+    if pattern.startswith("/"):
+        return _list_spellings(escape_glob(source_folder) + pattern)
+    # As in .gitignore, a single name matches at any depth.
+    relative = pattern.removeprefix("./")
+    depth = "" if "/" in relative.removesuffix("/**").rstrip("/") else "**/"
+    return _list_spellings(f"{escape_glob(agent.originals[-1])}/{depth}{relative}")
+
+
+def _list_spellings(pattern: str) -> tuple[str, ...]:
+    """Return an absolute glob as it is, with the links above its last name resolved, and with all links resolved."""
+    plain = os.path.normpath(f"/{pattern.lstrip('/')}")
+    folder, name = os.path.split(plain)
+    return tuple(dict.fromkeys((plain, os.path.join(os.path.realpath(folder), name), os.path.realpath(plain))))
 
 
 def does_claude_forbid_command(
@@ -130,8 +218,8 @@ def does_claude_forbid_command(
     project = paths.split_worktree_path(folder)[1] or folder
     folders = (folder, environ.get("CLAUDE_PROJECT_DIR") or folder)
     agent = AgentInProject(claude.TABLE.key, environ, tuple(argv), folders, (project,))
-    for match in re.finditer(r"(?m)(?<![^\s,=])Bash(?:\((.*?)\))?(?![^\s,])", _read_claude_restrictions(agent)):
-        prefix = (match[1] or "").removesuffix(":*").removesuffix(" *").strip()
+    for rule in _list_restrictions(agent, "Bash"):
+        prefix = rule.removesuffix(":*").removesuffix(" *").strip()
         pattern = ".*".join(map(re.escape, prefix.split("*")))
         # A rule for `so` is not one for `sot-tui`.
         ending = r"(?![\w-])" if prefix else ""
@@ -143,9 +231,9 @@ def does_claude_forbid_command(
 def _list_claude_rules(agent: AgentInProject) -> Iterator[ReadRule]:
     folders = {*agent.folders, *agent.originals}
     own = claude.TABLE.config_folder(agent.environ)
-    for match in re.finditer(r"(?m)(?<![^\s,=])Read(?:\((.*?)\))?(?![^\s,])", _read_claude_restrictions(agent)):
+    for rule in _list_restrictions(agent, "Read"):
         # A bare `Read` covers every file. In these rules, `//` is the root of the file system.
-        pattern = (match[1] or "//**").strip()
+        pattern = rule or "//**"
         bases = (*folders, own) if pattern.startswith("/") else folders
         for absolute in _list_meanings(pattern, agent, bases):
             yield ReadRule(rank=_ALWAYS, denies=True, pattern=absolute)
@@ -157,10 +245,12 @@ def _list_meanings(pattern: str, agent: AgentInProject, folders: Sequence[str] |
         meanings = {f"/{expand_home(pattern, agent.environ).lstrip('/')}"}
     else:
         depths = ("",) if pattern.startswith("/") else ("", "**/")
-        meanings = {f"{_escape(folder)}/{depth}{pattern.removeprefix('./')}" for folder in folders for depth in depths}
+        meanings = {
+            f"{escape_glob(folder)}/{depth}{pattern.removeprefix('./')}" for folder in folders for depth in depths
+        }
         if pattern.startswith("/"):
             meanings.add(pattern)
-    return {spelling for meaning in meanings for spelling in (os.path.normpath(meaning), os.path.realpath(meaning))}
+    return {spelling for meaning in meanings for spelling in _list_spellings(meaning)}
 
 
 def list_codex_rules(agent: AgentInProject) -> Iterator[ReadRule]:
@@ -177,7 +267,7 @@ def list_codex_rules(agent: AgentInProject) -> Iterator[ReadRule]:
     files += [f"{folder}/{name}" for folder in agent.originals for name in definition.project_settings]
     files += [path for pattern in definition.managed_settings for path in glob(pattern)]
     layers = [load_settings(path) for path in files]
-    layers += (_parse_override(option.value) for option in agent.list_options(definition, "-c --config"))
+    layers += list_codex_overrides(agent)
     # The work under review can add to what is denied, but cannot allow anything.
     changed = [load_settings(f"{folder}/{name}") for folder in agent.folders for name in definition.project_settings]
     profiles = [str(layer["default_permissions"]) for layer in (*layers, *changed) if layer.get("default_permissions")]
@@ -186,13 +276,14 @@ def list_codex_rules(agent: AgentInProject) -> Iterator[ReadRule]:
         profiles += {str(parent) for parent in parents if parent} - set(profiles)
     # A profile whose name starts with a colon is built in, and lets everything be read.
     denies_by_default = bool(profiles) and not any(profile.startswith(":") for profile in profiles)
-    yield ReadRule(rank=-1, denies=denies_by_default, pattern="/")
+    yield ReadRule(rank=-1, denies=denies_by_default, pattern="/", profile="".join(profiles[:1]))
     for layer in (*layers, *changed):
         required = _as_list(get_nested_value(layer, "permissions", "filesystem", "deny_read"))
-        entries = [(str(path), "deny") for path in required]
+        entries = [("", str(path), "deny") for path in required]
         for profile in profiles:
-            entries += _flatten(get_nested_value(layer, "permissions", profile, "filesystem"))
-        for path, access in entries:
+            table = get_nested_value(layer, "permissions", profile, "filesystem")
+            entries += ((profile, path, access) for path, access in _flatten(table))
+        for profile, path, access in entries:
             # Rewrite Codex's special paths in the syntax of Claude Code's rules.
             pattern = re.sub(r"^:(?:workspace|project)_roots/?", "./", path)
             pattern = re.sub(r"^:root|^/", "//", pattern)
@@ -202,7 +293,11 @@ def list_codex_rules(agent: AgentInProject) -> Iterator[ReadRule]:
                 for absolute in _list_meanings(pattern, agent, folders):
                     if is_glob or "**" not in absolute:
                         rank = _ALWAYS if is_glob or path in required else len(absolute)
-                        yield ReadRule(rank, denies, absolute)
+                        yield ReadRule(rank, denies, absolute, profile)
+
+
+def list_codex_overrides(agent: AgentInProject) -> list[dict[str, Any]]:
+    return [_parse_override(option.value) for option in agent.list_options(codex.TABLE, "-c --config")]
 
 
 def _parse_override(text: str) -> dict[str, Any]:
@@ -226,11 +321,11 @@ def _as_list(value: object) -> list[object]:
     return [value] if value else []
 
 
-def _escape(path: str) -> str:
+def escape_glob(path: str) -> str:
     return re.sub(r"[*?[{}\\]", r"\\\g<0>", path)
 
 
-def _compile_glob(pattern: str) -> re.Pattern[str]:
+def compile_glob(pattern: str) -> re.Pattern[str]:
     """Translate a glob to a regex that ignores case. A glob that matches a folder also matches all that is in it."""
     pieces = re.findall(r"\\.|\*\*/?|\[[^]/]+\]|.", pattern.rstrip("/"), re.DOTALL)
     parts = []
@@ -250,3 +345,23 @@ def _compile_glob(pattern: str) -> re.Pattern[str]:
         return re.compile(f"{''.join(parts)}(?:/.*)?", re.DOTALL | re.IGNORECASE)
     except re.error as error:
         raise RefusedError(f"the rule for {pattern} is not understood") from error
+
+
+def list_globs_within(pattern: str, folder: str) -> set[str]:
+    """Return the relative globs for what an absolute glob matches in a folder. If that is everything, it is `**`.
+
+    Within `/src/shop`, `/src/*/.env` is `.env`, and `/**/shop/key` is both `key` and `**/shop/key`.
+    """
+    remainders = {(*filter(None, pattern.split("/")),)}
+    for name in filter(None, folder.split("/")):
+        following = set()
+        for parts in remainders:
+            first_name = next((index for index, part in enumerate(parts) if part != "**"), len(parts))
+            if first_name or not parts:  # `**` takes this name, or a folder above has matched
+                following.add(parts)
+            if parts[first_name:] and compile_glob(parts[first_name]).fullmatch(name):
+                following.add(parts[first_name + 1 :])
+        remainders = following
+    globs = {"/".join(parts) or "**" for parts in remainders}
+    # No file has this name, so only a pattern for everything in the folder matches it.
+    return {"**" if compile_glob(relative).fullmatch("\0") else relative for relative in globs}

@@ -5,13 +5,15 @@ from __future__ import annotations
 import base64
 import os
 
+from sot_tui.agents import claude, codex
+from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import links
 from sot_tui.servers.surveying import digest_file
 from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, SurveyQuestion
-from sot_tui.work import ignored_files
+from sot_tui.work import git, ignored_files
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
@@ -29,12 +31,13 @@ class CopiedFiles(NamedTuple):
     project: str
     sendable: tuple[str, ...]
     others: tuple[str, ...]
-    """Links, and what is too large or too many, such as installed packages."""
+    """Links, what is too large or too many, and what would lose a deny rule of the user's."""
 
 
 def list_copied_files(project: str) -> CopiedFiles:
     """Raises SotError or OSError."""
     names = ignored_files.list_files_to_copy(project, ignored_files.list_copy_patterns(project))
+    unprotected = _list_denied_only_here(project, names) if names else set()
     sendable: list[str] = []
     others = []
     room = MAX_SECRET_BYTES
@@ -42,12 +45,29 @@ def list_copied_files(project: str) -> CopiedFiles:
     for name in sorted(names, key=lambda name: (name.count("/"), name)):
         path = f"{project}/{name}"
         is_plain = name.isprintable() and os.path.isfile(path) and not os.path.islink(path)
-        if is_plain and len(sendable) < MAX_FILES and os.path.getsize(path) <= room:
+        if is_plain and name not in unprotected and len(sendable) < MAX_FILES and os.path.getsize(path) <= room:
             room -= os.path.getsize(path)
             sendable.append(name)
         else:
             others.append(name)
     return CopiedFiles(project, tuple(sendable), tuple(others))
+
+
+def _list_denied_only_here(project: str, names: list[str]) -> set[str]:
+    """Return the files that agents may not read here, unless the project's committed settings say so too."""
+    from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
+
+    denied_here = DeniedFiles(AgentInProject("", os.environ, (), (project,), (project,)))
+    denied_names = {name for name in names if name in denied_here}
+    if not denied_names:
+        return set()
+    with TemporaryDirectory() as folder:
+        for settings in (*claude.TABLE.project_settings, *codex.TABLE.project_settings):
+            os.makedirs(os.path.dirname(f"{folder}/{settings}"), exist_ok=True)
+            with open(f"{folder}/{settings}", "wb") as file:
+                file.write(git.run(project, "show", f"HEAD:{settings}").out)
+        denied_there = DeniedFiles(AgentInProject("", {"HOME": f"{folder}/home"}, (), (folder,), (folder,)))
+    return {name for name in denied_names if name not in denied_there}
 
 
 def find_lacking_secrets(home: CommHome, files: CopiedFiles, survey: Survey) -> Secrets:

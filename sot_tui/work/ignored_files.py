@@ -5,17 +5,19 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from sot_tui.agents import carried_rules
+from sot_tui.agents.project_rules import AgentInProject
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text_encoding import decode_text
-from sot_tui.work import git, project
+from sot_tui.work import git, project, worktrees
 from sot_tui.work.working_copy import disposable, python_environments
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 INCLUDE_FILE = ".worktreeinclude"
-_DEPENDENCY_FOLDERS = ("node_modules", ".venv", "venv")
+DEPENDENCY_FOLDERS = ("node_modules", ".venv", "venv")
 
 
 def find_source_checkout(folder: str) -> str:
@@ -32,9 +34,19 @@ def copy_project_files(source: str, top: str) -> tuple[str, ...]:
     """Copy the files that the project's settings name into a worktree, if it ignores them. Return any errors."""
     try:
         names = list_files_to_copy(source, list_copy_patterns(source))
-        return copy_ignored_files(source, top, names) if names else ()
+        unprotected = _list_unprotected_names(source, top, names) if names else []
+        names = [name for name in names if name not in unprotected]
+        errors = copy_ignored_files(source, top, names) if names else ()
+        return (*errors, *(f"{name} was not copied: Codex's rule against it would not hold" for name in unprotected))
     except (OSError, SotError) as error:
         return (f"the ignored files were not copied: {describe_error(error)}",)
+
+
+def _list_unprotected_names(source: str, top: str, names: Sequence[str]) -> list[str]:
+    if not os.path.exists(f"{worktrees.read_gitdir_from_dot_git_file(top)}/commondir"):
+        return []  # no agent works in the scratch worktree, and it keeps its copies only during a check
+    agent = AgentInProject("", os.environ, (), (os.path.realpath(top),), (os.path.realpath(source),))
+    return carried_rules.list_unprotected_names(agent, [name for name in names if not os.path.lexists(f"{top}/{name}")])
 
 
 def list_files_to_copy(source: str, patterns: Sequence[str]) -> list[str]:
@@ -42,12 +54,12 @@ def list_files_to_copy(source: str, patterns: Sequence[str]) -> list[str]:
         return []
     options = [f"--exclude={pattern}" for pattern in patterns]
     # `.env` must not match inside installed packages, and searching them is slow.
-    skipped = [f":(exclude,glob)**/{name}/**" for name in _DEPENDENCY_FOLDERS if all(map(_is_own_file, patterns))]
+    skipped = [f":(exclude,glob)**/{name}/**" for name in DEPENDENCY_FOLDERS if all(map(_is_own_file, patterns))]
     return git.read_nul_separated_output(source, "ls-files", "-z", "--others", "--ignored", *options, "--", *skipped)
 
 
 def _is_own_file(pattern: str) -> bool:
-    return (".env" in pattern or pattern.endswith(".md")) and not any(name in pattern for name in _DEPENDENCY_FOLDERS)
+    return (".env" in pattern or pattern.endswith(".md")) and not any(name in pattern for name in DEPENDENCY_FOLDERS)
 
 
 def _read_include_file(source: str) -> list[str]:

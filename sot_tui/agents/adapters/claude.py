@@ -8,9 +8,12 @@ from sot_tui.agents.adapters.interface import AgentAdapter
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
+    from sot_tui.agents.carried_rules import ProjectCopies
+    from sot_tui.agents.definition import Argv
+    from sot_tui.agents.project_rules import AgentInProject
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader
@@ -56,6 +59,11 @@ class ClaudeAdapter(AgentAdapter):
         from sot_tui.agents.adapters import permissions
 
         return permissions.find_claude_first_question(environ, project)
+
+    def carry_deny_rules(self, setup: Argv, agent: AgentInProject, find_copies: Callable[[], ProjectCopies]) -> Argv:
+        from sot_tui.agents import carried_rules
+
+        return carried_rules.add_claude_rules(setup, agent, find_copies)
 
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         from sot_tui.agents.adapters import permissions

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sot_tui.agents.adapters.interface import AgentRun, ProposedPlan
+    from sot_tui.agents.carried_rules import ProjectCopies
     from sot_tui.agents.chosen_model import ModelChoice
+    from sot_tui.agents.definition import Argv
+    from sot_tui.agents.project_rules import AgentInProject
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
@@ -96,6 +99,11 @@ class CodexAdapter(AgentAdapter):
         from sot_tui.agents.adapters import permissions
 
         return permissions.find_codex_first_question(environ, project)
+
+    def carry_deny_rules(self, setup: Argv, agent: AgentInProject, find_copies: Callable[[], ProjectCopies]) -> Argv:
+        from sot_tui.agents import carried_rules
+
+        return carried_rules.add_codex_rules(setup, agent, find_copies)
 
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         from sot_tui.agents.adapters import permissions

@@ -12,8 +12,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
+    from sot_tui.agents.carried_rules import ProjectCopies
     from sot_tui.agents.chosen_model import ModelChoice
-    from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.agents.definition import AgentDefinition, Argv
+    from sot_tui.agents.project_rules import AgentInProject
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader, Session
@@ -109,6 +111,10 @@ class AgentAdapter:
     def pass_on_trust(self, environ: Mapping[str, str], repository: str, folders: Sequence[str]) -> tuple[str, ...]:
         """Return arguments that extend the user's trust in a repository to its worktree's `folders`, for one run."""
         return ()
+
+    def carry_deny_rules(self, setup: Argv, agent: AgentInProject, find_copies: Callable[[], ProjectCopies]) -> Argv:
+        """Return `setup`, the arguments that we add, so that the user's rules about files also cover our copies."""
+        return setup
 
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         """Say when its permission mode waits for the user, as in "asks before…". Empty for never; None if unknown."""

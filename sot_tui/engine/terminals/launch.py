@@ -30,7 +30,7 @@ from sot_tui.agents.talk.row_briefing import (
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
-from sot_tui.engine.terminals import sandboxing
+from sot_tui.engine.terminals import deny_rules, sandboxing
 from sot_tui.engine.terminals.environment.agent_environment import (
     EngineLocations,
     build_environment,
@@ -230,14 +230,13 @@ def _build_setup_arguments(
     conversation: str,
     address: str,
 ) -> Argv:
-    """Return the arguments for our hooks and for the sandbox. `definition.start` has all of the agent's own options."""
+    """Return the arguments for our hooks, the deny rules and the sandbox. `definition.start` has the agent's own."""
     sandbox = _find_sandbox(row)
-    if sandbox is None:
-        return row_setup.build_launch_arguments(home, definition, agent_env, row.cwd, conversation, address)
     # The sandbox's settings would be taken for the user's own, which leave no room for ours.
-    own = definition._replace(start=sandbox.remove_settings(definition.start))
+    own = definition._replace(start=sandbox.remove_settings(definition.start)) if sandbox else definition
     setup = row_setup.build_launch_arguments(home, own, agent_env, row.cwd, conversation, address)
-    return sandbox.complete(setup, _find_sandbox_place(row), agent_env)
+    setup = deny_rules.add_deny_rules(setup, row, own.start, agent_env)
+    return sandbox.complete(setup, _find_sandbox_place(row), agent_env) if sandbox else setup
 
 
 def _find_sandbox(row: Row) -> AgentSandbox | None:

@@ -43,7 +43,7 @@ def warn_of_phone(machine: str) -> PlanWarning:
 
 
 def warn_of_unsendable_files(machine: str, names: str) -> PlanWarning:
-    problem = f"{machine} lacks copied files that are too large or too many: {names}"
+    problem = f"{machine} lacks copied files that are too large, too many or denied to agents here: {names}"
     return PlanWarning(SERVER_LACKS.topic, problem, "Have the set-up make them, or copy them there yourself")
 
 
