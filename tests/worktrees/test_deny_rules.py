@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.denied_paths import list_denied_paths
-from sot_tui.engine.terminals.deny_rules import add_deny_rules
+from sot_tui.engine.terminals.deny_rules import add_deny_rules, are_lost_with_server
 from sot_tui.servers import secrets
 from sot_tui.work import ignored_files, side_folders
 from tests.worktrees.linked import tree, write_files
@@ -103,6 +103,14 @@ def test_codex_gets_the_copies_in_the_users_own_profile(tree):
     _, override = start(tree, "codex", options=("-c", 'permissions.mine.filesystem={"/vault"="deny"}'))
     entries = tomllib.loads(override)["permissions"]["mine"]["filesystem"]
     assert entries[f"{tree.path}/.env"] == entries["/vault"] == "deny"
+
+
+def test_codex_runs_without_the_server_that_would_drop_its_profile(tree):
+    row = SimpleNamespace(agent="codex", root=tree.path, cwd=tree.path)
+    write(tree, "~/.codex/config.toml", PROFILE + '"/opt" = "write"')
+    assert not are_lost_with_server(row, (), os.environ)
+    write(tree, "~/.codex/config.toml", PROFILE + '"MAIN/.env" = "deny"')
+    assert are_lost_with_server(row, (), os.environ)
 
 
 @pytest.mark.parametrize(

@@ -105,6 +105,15 @@ class CodexAdapter(AgentAdapter):
 
         return carried_rules.add_codex_rules(setup, agent, find_copies)
 
+    def loses_rules_with_server(self, agent: AgentInProject) -> bool:
+        """Its client replaces a permission profile with a plain sandbox mode, in which every file can be read."""
+        from sot_tui.agents import project_rules
+
+        try:
+            return any(rule.denies and rule.profile for rule in project_rules.list_codex_rules(agent))
+        except RefusedError:
+            return True
+
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         from sot_tui.agents.adapters import permissions
 

@@ -116,6 +116,10 @@ class AgentAdapter:
         """Return `setup`, the arguments that we add, so that the user's rules about files also cover our copies."""
         return setup
 
+    def loses_rules_with_server(self, agent: AgentInProject) -> bool:
+        """Return whether the user has rules about files that it would ignore as the client of a server."""
+        return False
+
     def describe_stops(self, environ: Mapping[str, str], project: str, arguments: Sequence[str]) -> str | None:
         """Say when its permission mode waits for the user, as in "asks before…". Empty for never; None if unknown."""
         return None

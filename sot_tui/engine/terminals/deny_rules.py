@@ -23,12 +23,20 @@ if TYPE_CHECKING:
 
 def add_deny_rules(setup: Argv, row: Row, options: Argv, environ: Mapping[str, str]) -> Argv:
     """Return `setup`, the arguments that we add to an agent's own `options`, with the rules for the copies."""
+    agent = _locate(row, options, environ)
+    return get_adapter(row.agent).carry_deny_rules(setup, agent, partial(_find_copies, agent.originals[0]))
+
+
+def are_lost_with_server(row: Row, options: Argv, environ: Mapping[str, str]) -> bool:
+    return get_adapter(row.agent).loses_rules_with_server(_locate(row, options, environ))
+
+
+def _locate(row: Row, options: Argv, environ: Mapping[str, str]) -> AgentInProject:
     try:
-        agent = locate_agent(row.agent, environ, options, row.cwd)
+        return locate_agent(row.agent, environ, options, row.cwd)
     except SotError:  # git fails in this worktree, but its path still tells whose it is
         root = os.path.realpath(row.root)
-        agent = AgentInProject(row.agent, environ, options, (root,), (paths.split_worktree_path(root)[1] or root,))
-    return get_adapter(row.agent).carry_deny_rules(setup, agent, partial(_find_copies, agent.originals[0]))
+        return AgentInProject(row.agent, environ, options, (root,), (paths.split_worktree_path(root)[1] or root,))
 
 
 def _find_copies(main: str) -> ProjectCopies:

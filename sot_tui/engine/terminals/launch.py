@@ -18,6 +18,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.doors import own_server
 from sot_tui.agents.installed import AgentUnavailable, find_installed_program, find_program, is_executable
 from sot_tui.agents.releases import program_help
+from sot_tui.agents.sandboxes import caches
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.talk import poll_command
 from sot_tui.agents.talk.row_briefing import (
@@ -40,6 +41,7 @@ from sot_tui.engine.terminals.resume import resuming
 from sot_tui.hooks import install_targets, row_setup, task_briefing
 from sot_tui.setup import scripts
 from sot_tui.work import earlier_changes, project_environment
+from sot_tui.work.confinement import marks
 from sot_tui.work.shell.running import COMMANDS_VARIABLE
 from sot_tui.work.working_copy import setup_command
 from sot_tui.work.working_copy.environment import find_working_copy
@@ -168,7 +170,9 @@ def plan_launch(
         *tail,
     )
     if definition.server:
-        argv = _add_server_arguments(definition, argv, agent_argv[1:], row_folder)
+        # Our sandbox takes the place of the user's rules anyway, and needs the server.
+        loses_rules = not _find_sandbox(row) and deny_rules.are_lost_with_server(row, (*added, *options), agent_env)
+        argv = _add_server_arguments(definition, argv, agent_argv[1:], row_folder, loses_rules=loses_rules)
     if address:
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", address, *argv)
     loads_conversation = bool(old_conversation) and definition.loads_conversation_late
@@ -251,13 +255,15 @@ def _find_sandbox_place(row: Row) -> SandboxPlace:
         raise AgentUnavailable(f"its sandbox could not be set up: {error.message}") from error
 
 
-def _add_server_arguments(definition: AgentDefinition, argv: Argv, agent_arguments: Argv, row_folder: str) -> Argv:
+def _add_server_arguments(
+    definition: AgentDefinition, argv: Argv, agent_arguments: Argv, row_folder: str, *, loses_rules: bool
+) -> Argv:
     """Return the command line that gives the agent its own server, or that runs it without one."""
     if arguments.has_option_or_subcommand(
         definition, agent_arguments, " ".join((*definition.serverless, definition.client[0]))
     ):
         return argv  # the user has already chosen
-    if _must_run_without_agent_server(definition, agent_arguments):
+    if loses_rules or _must_run_without_agent_server(definition, agent_arguments):
         return (argv[0], *definition.serverless, *argv[1:])
     return (*own_server.build_private_server_argv_prefix(definition.key, paths.answer_socket_path(row_folder)), *argv)
 
@@ -363,9 +369,14 @@ def prepare_launch(
     scripts.write_scripts_to_private_folder(home, get_helper_scripts_folder(environ))
     row_setup.write_agent_launch_files(home, catalog.get_agent_definition(row.agent), launch.environ)
     write_briefing(home, paths.row_folder(environ, row.id), launch.briefing)
-    if sandbox := _find_sandbox(row):
+    sandbox = _find_sandbox(row)
+    marks.record_terminal(row.id, is_sandboxed=sandbox is not None)
+    if sandbox:
         place = _find_sandbox_place(row)
         sandboxing.create_writable_folders(place)
+        if place.cache:  # it is in a worktree of ours
+            marks.mark(place.root)
+            caches.lend_downloads(place.cache, launch.environ)
         sandbox.prepare(place, launch.environ)
     if row.account:
         install_targets.install_hooks_for_new_account(
