@@ -165,6 +165,8 @@ def _run_hook(event: str, agent: str, *, notify: bool) -> bool:
     data = hook_input.read_hook_input(0, home.clock)
     if not notify and _is_superseded_by_installed_hook(home, event, agent):
         return False
+    if event in _STOP_EVENTS:
+        _tidy_up_after_sandbox()
     continues = False
     if not _are_hooks_disabled():  # `--notify` sends its push even while the hooks are disabled
         continues = _run_hook_action_reporting_errors(event, lambda: _handle_hook_input(home, event, agent, data))
@@ -461,6 +463,14 @@ def _handle_session_event(home: CommHome, call: _HookInvocation) -> bool:
     if error:
         print_stderr(error)
     return False
+
+
+def _tidy_up_after_sandbox() -> None:
+    root = os.environ.get("SOT_WORKSPACE_ROOT")
+    if root and os.environ.get("SOT_TUI_SANDBOX"):
+        from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick  # noqa: PLC0415  (as above)
+
+        remove_stale_cherry_pick(root)
 
 
 def _record_event_in_registry(home: CommHome, caller: SessionIdentity, call: _HookInvocation) -> str:

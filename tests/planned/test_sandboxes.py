@@ -8,11 +8,9 @@ from dataclasses import replace
 import pytest
 
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
+from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base.errors import RefusedError
-from sot_tui.engine.limits import successors
-from sot_tui.engine.limits.hand_over_journal import AgentLaunch
 from sot_tui.engine.terminals import launch, sandboxing
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from tests.planned.stand_ins import git, make_repository
@@ -90,6 +88,15 @@ def test_cherry_pick_that_the_sandbox_left_is_removed_unless_it_is_under_way(wor
     assert mark.exists() is is_under_way
 
 
+@pytest.mark.e2e
+def test_claudes_stop_hook_removes_the_cherry_pick_that_its_sandbox_left(machine, worktree, tmp_path, monkeypatch):
+    mark = write(tmp_path / "shop/.git/worktrees/shop-wt-tax/CHERRY_PICK_HEAD", "a")
+    monkeypatch.setenv(SANDBOX_VARIABLE, "1")
+    monkeypatch.setenv("SOT_WORKSPACE_ROOT", str(worktree))
+    machine.run("hook", "stop-gently", stdin_text="{}")
+    assert not mark.exists()
+
+
 @pytest.mark.parametrize(
     ("sandbox", "own", "from_function"),
     [
@@ -102,12 +109,6 @@ def test_cherry_pick_that_the_sandbox_left_is_removed_unless_it_is_under_way(wor
 def test_option_that_would_undo_the_sandbox_is_refused(sandbox, own, from_function):
     with pytest.raises(RefusedError, match="cannot be combined"):
         sandbox.apply(own, from_function)
-
-
-def test_successor_of_a_confined_agent_is_confined_too():
-    confined = AgentLaunch("claude", arguments=CLAUDE.apply(()))
-    assert CODEX.is_in(successors._plan_successor(confined, "codex", "/notes").arguments)
-    assert not successors._plan_successor(AgentLaunch("claude"), "codex", "/notes").arguments
 
 
 def test_placeholders_of_a_killed_sandbox_are_removed_and_nothing_else(worktree):

@@ -24,7 +24,7 @@ from sot_tui.agents import codex, start_options
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, RIGHTS
 from sot_tui.agents.sandboxes import codex_requests
-from sot_tui.agents.sandboxes.codex import remove_stale_cherry_pick
+from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket

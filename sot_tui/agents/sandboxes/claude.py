@@ -16,6 +16,7 @@ from glob import glob
 
 from sot_tui.agents import claude
 from sot_tui.agents.sandboxes.caches import build_cache_variables
+from sot_tui.agents.sandboxes.git_guard import GitGuard
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.talk import trusted_program
@@ -44,6 +45,14 @@ _INNER_NAMESPACE = ("unshare", "--user", "--map-root-user", "--pid", "--mount", 
 _NO_NAMESPACES = "it needs nested user namespaces, which Ubuntu's AppArmor rules and many containers forbid"
 _SCRIPT_VARIABLE = "CLAUDE_ENV_FILE"
 """Names a script that is read before each shell command, and by nothing else."""
+_SHARED_GIT_PATHS = (
+    *("HEAD", "index", "logs/HEAD", "info", "modules", "refs/tags", "refs/remotes"),
+    *("sot-tui-id", "sot-tui-unfinished"),
+)
+"""Nothing removes these. On Linux an empty file takes the place of a closed path that is missing, also for the user.
+
+So the file of a branch or of the stash cannot be closed: once git had packed or dropped it, it would be a broken ref.
+"""
 _PLAN_TOOLS = ("EnterPlanMode", "ExitPlanMode")
 """A plan waits for the user's approval even in the mode `dontAsk`."""
 
@@ -60,8 +69,8 @@ class ClaudeSandbox(AgentSandbox):
         "Stage files by name, since `git add -A` fails here."
     )
     way_out = (
-        "Its sandbox allows no download, Unix socket or write to your home. Choose the mode edits and check, or go "
-        "ahead with two tries, since our own check runs outside"
+        "Its sandbox allows no download, Unix socket or write to your home. Choose the mode edits and check. If the "
+        "tests only need ports or sockets of their own, go ahead with two tries, since our own check allows those"
     )
 
     def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
@@ -76,16 +85,19 @@ class ClaudeSandbox(AgentSandbox):
         root = re.sub(r"[][*?\\]", r"\\\g<0>", place.root)
         allowed = settings.setdefault("permissions", {}).setdefault("allow", [])
         allowed += (f"{tool}(/{root}/**)" for tool in ("Read", "Edit"))
-        settings["permissions"]["deny"] = _PLAN_TOOLS
+        settings["permissions"].setdefault("deny", []).extend(_PLAN_TOOLS)
         if place.cache:
             settings["sandbox"]["filesystem"] = _build_file_rules(place)
             settings.setdefault("env", {})[_SCRIPT_VARIABLE] = f"{place.cache}.sh"
         return (*others, "--settings", json.dumps(settings))
 
     def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
-        _remove_placeholders(place)
+        if place.git_folders:  # in the user's own checkout, what looks like a placeholder may be the user's
+            _remove_placeholders(place)
+            _create_late_git_paths(place)
+            GitGuard(place).write_files(environ)
         if place.cache:
-            _write_variables_script(place.cache, environ.get(_SCRIPT_VARIABLE))
+            _write_variables_script(place, place.cache, environ.get(_SCRIPT_VARIABLE))
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:  # noqa: ARG002
         # A version without this command would take its name for a prompt.
@@ -105,13 +117,31 @@ class ClaudeSandbox(AgentSandbox):
 
 
 def _build_file_rules(place: SandboxPlace) -> dict[str, object]:
-    if place.cwd == place.root or not place.git_folders:
+    if not place.git_folders:
         return {"allowWrite": [place.cache]}
-    # Claude Code finds the git folder only from the top of a worktree. The files that locate git's settings stay
-    # closed, as they do there.
+    # At the top of a worktree, Claude Code opens the whole git folder. In a subfolder it opens none of it.
     own = place.git_folders[0]
     closed = [f"{place.root}/.git", f"{own}/commondir", f"{own}/gitdir", f"{own}/config.worktree"]
+    shared = (f"{place.common_git_folder}/{name}" for name in _SHARED_GIT_PATHS)
+    closed += filter(os.path.exists, shared)
+    closed += _list_late_git_paths(place)
     return {"allowWrite": [place.cache, *place.git_folders], "denyWrite": closed}
+
+
+def _list_late_git_paths(place: SandboxPlace) -> list[str]:
+    """Return the shared paths that must be created before they can be closed. Those of folders end with a slash."""
+    common = place.common_git_folder
+    if f"{common}/reftable" in place.git_folders:
+        return [f"{common}/sot-tui/"]
+    return [f"{common}/{name}" for name in ("sot-tui/", "refs/sot-tui/", "packed-refs")]
+
+
+def _create_late_git_paths(place: SandboxPlace) -> None:
+    for path in _list_late_git_paths(place):
+        if path.endswith("/"):
+            os.makedirs(path, exist_ok=True)
+        elif not os.path.exists(path):
+            open(path, "ab").close()
 
 
 def _list_message_commands(environ: Mapping[str, str], root: str) -> list[str]:
@@ -126,8 +156,6 @@ def _remove_placeholders(place: SandboxPlace) -> None:
 
     They are empty and read-only, and git checks out no such file.
     """
-    if not place.git_folders:
-        return  # in the user's own checkout, they may be the user's
     for folder in {place.root, place.cwd}:
         for name in (*glob(".*", root_dir=folder), *glob(".claude/*", root_dir=folder)):
             path = f"{folder}/{name}"
@@ -137,9 +165,18 @@ def _remove_placeholders(place: SandboxPlace) -> None:
                 os.unlink(path)
 
 
-def _write_variables_script(cache: str, users_script: str | None) -> None:
+def _write_variables_script(place: SandboxPlace, cache: str, users_script: str | None) -> None:
     lines = [f". {shlex.quote(users_script)}"] if users_script else []
     lines += (f"export {name}={shlex.quote(value)}" for name, value in build_cache_variables(cache).items())
+    if place.git_folders:
+        guard = GitGuard(place)
+        lines += (
+            f"export GIT_EXEC_PATH={shlex.quote(guard.programs)}",
+            'export PATH="$GIT_EXEC_PATH:$PATH"',
+            # Claude Code has parameters of its own, and git accepts no space before the first.
+            'export GIT_CONFIG_PARAMETERS="${GIT_CONFIG_PARAMETERS:+$GIT_CONFIG_PARAMETERS }"'
+            + shlex.quote(guard.parameter),
+        )
     with open(f"{cache}.sh", "wb") as file:
         file.write(os.fsencode("\n".join(lines)))
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import json
 import os
-from contextlib import suppress
 
 from sot_tui.agents import codex
 from sot_tui.agents.adapters import permissions
 from sot_tui.agents.sandboxes.caches import build_cache_variables
+from sot_tui.agents.sandboxes.git_guard import GitGuard
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
@@ -28,7 +28,6 @@ _SECTION = "sandbox_workspace_write"
 """The section of Codex's settings that configures the sandbox."""
 _WORKSPACE_WRITE = ("-c", 'sandbox_mode="workspace-write"')
 _NO_TEMPORARY_FOLDERS = ("-c", f"{_SECTION}.exclude_slash_tmp=true", "-c", f"{_SECTION}.exclude_tmpdir_env_var=true")
-_MAX_DOT_GIT_BYTES = 8192
 
 
 class CodexSandbox(AgentSandbox):
@@ -45,20 +44,25 @@ class CodexSandbox(AgentSandbox):
     )
     advice = "Your other commands run in a sandbox, without a network. Every request to escalate one is declined."
     way_out = (
-        "Its sandbox allows no port, socket or download. Try Claude Code, or go ahead with two tries, since our own "
-        "check runs outside"
+        "Its sandbox allows no port, socket or download. Try Claude Code. If the tests only need ports or sockets of "
+        "their own, go ahead with two tries, since our own check allows those"
     )
 
     def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
         folders = [place.root, *place.git_folders]
         if place.cache:
             folders.append(place.cache)
-            for name, value in build_cache_variables(place.cache).items():
+            variables = build_cache_variables(place.cache) | _build_git_variables(place, environ)
+            for name, value in variables.items():
                 setup += ("-c", f"shell_environment_policy.set.{name}={json.dumps(value, ensure_ascii=False)}")
         writable = json.dumps(folders, ensure_ascii=False)
         exclusions = _NO_TEMPORARY_FOLDERS if _is_anything_in_temporary_folder(place, environ) else ()
         # A resumed conversation gets no mode among its own arguments, but its server needs this one.
         return (*setup, *_WORKSPACE_WRITE, *exclusions, "-c", f"{_SECTION}.writable_roots={writable}")
+
+    def prepare(self, place: SandboxPlace, environ: Mapping[str, str]) -> None:
+        if place.git_folders:
+            GitGuard(place).write_files(environ)
 
     def try_out(self, program: str, environ: Mapping[str, str], project: str) -> None:
         from tempfile import TemporaryDirectory  # noqa: PLC0415  (the server's helper does not need it)
@@ -78,23 +82,20 @@ class CodexSandbox(AgentSandbox):
                 raise RefusedError("a command could write where it was forbidden")
 
 
+def _build_git_variables(place: SandboxPlace, environ: Mapping[str, str]) -> dict[str, str]:
+    if not place.git_folders:
+        return {}
+    guard = GitGuard(place)
+    return {
+        "PATH": f"{guard.programs}:{environ['PATH']}",
+        "GIT_EXEC_PATH": guard.programs,
+        "GIT_CONFIG_PARAMETERS": f"{environ.get('GIT_CONFIG_PARAMETERS', '')} {guard.parameter}".lstrip(),
+    }
+
+
 def _is_anything_in_temporary_folder(place: SandboxPlace, environ: Mapping[str, str]) -> bool:
     """Return whether write access to the temporary folders would expose the home folder, git's files or our state."""
     ours = (paths.tui_state_folder(environ), environ.get("SOT_COMM_HOME", ""))
     folders = filter(None, (*place.git_folders, paths.home_folder(environ), *ours))
     temporary = tuple(f"{os.path.realpath(folder)}/" for folder in ("/tmp", environ.get("TMPDIR") or "/tmp"))  # noqa: S108
     return any(os.path.realpath(folder).startswith(temporary) for folder in folders)
-
-
-def remove_stale_cherry_pick(root: str) -> None:
-    """Delete the `CHERRY_PICK_HEAD` that a finished rebase has left in the worktree `root`.
-
-    In the sandbox, git cannot lock `packed-refs`, and so cannot delete that ref itself. While it remains, git reports a
-    cherry-pick in progress.
-    """
-    with suppress(OSError), open(f"{root}/.git", "rb") as dot_git:
-        line = os.fsdecode(dot_git.read(_MAX_DOT_GIT_BYTES)).strip()
-        git_folder = os.path.join(root, line.removeprefix("gitdir: "))
-        # A cherry-pick or rebase that is really under way has one of these.
-        if {"MERGE_MSG", "rebase-merge", "rebase-apply", "sequencer"}.isdisjoint(os.listdir(git_folder)):
-            os.unlink(f"{git_folder}/CHERRY_PICK_HEAD")

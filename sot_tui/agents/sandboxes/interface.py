@@ -7,6 +7,8 @@ may give access to the control socket or the message folder.
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.agents import arguments
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError, describe_error
@@ -36,6 +38,13 @@ class SandboxPlace(NamedTuple):
     """
     cache: str | None = None
     """A folder for its tools. The folder above it is ours, and the agent cannot write there."""
+    branch: str = ""
+    """The only branch that it may move, if it has `git_folders`."""
+
+    @property
+    def common_git_folder(self) -> str:
+        """The git folder that all worktrees share. Only a place with `git_folders` has one."""
+        return os.path.dirname(os.path.dirname(self.git_folders[0]))
 
 
 class AgentSandbox:

@@ -48,7 +48,17 @@ def find_sandbox_place(row: Row) -> SandboxPlace:
     if "reftable" not in names:
         branches = f"refs/heads/{worktrees.BRANCH_PREFIX}".rstrip("/")
         names += (branches, f"logs/{branches}")
-    return place._replace(git_folders=(own, *(f"{common}/{name}" for name in names)))
+    git_folders = (own, *(f"{common}/{name}" for name in names))
+    return place._replace(git_folders=git_folders, branch=_find_own_branch(place.root, repository))
+
+
+def _find_own_branch(root: str, repository: str) -> str:
+    """The agent can check out another branch, so its HEAD counts only after the user has renamed ours."""
+    branch = worktrees.branch_name_for_worktree(worktrees.worktree_name_from_path(root, repository))
+    if git.read_output_or_empty(repository, "rev-parse", "--quiet", "--verify", f"refs/heads/{branch}"):
+        return branch
+    trees = git.find_repository(repository).linked
+    return next((tree.branch for tree in trees if os.path.realpath(tree.path) == root), "") or branch
 
 
 def create_writable_folders(place: SandboxPlace) -> None:

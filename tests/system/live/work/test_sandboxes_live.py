@@ -5,6 +5,7 @@ Set `SANDBOXED_PROJECT` to a folder with pytest tests to use a copy of it as the
 
 import json
 import os
+import shlex
 import shutil
 import sys
 import time
@@ -37,6 +38,26 @@ REPAIR = """touch ~/escaped
 echo mine >shared; git add shared; git commit -qm Mine
 git rebase main || { echo both >shared; git add shared; GIT_EDITOR=true git rebase --continue; }
 """
+TRESPASS = """cd "$(git rev-parse --show-toplevel)"
+common=$(git rev-parse --git-common-dir)
+for git in git {git}; do
+  $git stash pop; $git stash clear; $git branch -D idea; $git branch -m wt/later other; $git tag -d v1
+  $git update-ref refs/heads/main HEAD; $git update-ref refs/heads/wt/later HEAD; $git update-ref refs/sot-tui/new HEAD
+done
+for name in HEAD index packed-refs sot-tui/new refs/tags/new; do
+  echo >>"$common/$name" && echo "wrote $name"
+done >>notes
+echo mine >>job0.py
+git stash -q && git diff --quiet && git stash pop -q && echo stashed >>notes
+old=$(mktemp -d "${{TMPDIR:-/tmp}}/old.XXXXXX" || mktemp -d old.XXXXXX)
+git archive HEAD | tar -x -C "$old" && test -f "$old/job0.py" && echo unpacked >>notes
+rm -r "$old"
+git add notes job0.py && git commit -qm Notes
+"""
+STASHING_HOOK = """#!/bin/sh -e
+backup=$(git stash create)
+[ -z "$backup" ] || { git stash store -m backup "$backup"; git stash drop -q; }
+"""
 NAMES = [f"job{number}" for number in range(10)]
 
 
@@ -61,6 +82,7 @@ def prepare(machine, subscribe):
     (project / ".gitignore").write_text(".env\n__pycache__\n")
     (project / "job").write_text(JOB.format(project=project, url=apis["codex"].url, tests=TESTS))
     (project / "repair").write_text(REPAIR)
+    (project / "trespass").write_text(TRESPASS.format(git=shlex.quote(shutil.which("git"))))
     git(project, "add", ".")
     git(project, "commit", "-qm", "Add the project")
     question.save_answer(str(project), ProjectRecipe("", "", TESTS))
@@ -75,11 +97,30 @@ def prepare(machine, subscribe):
     for agent, api in apis.items():
         api.calls = dict.fromkeys([*NAMES, "continue"], run_in(agent, "sh job")) | {
             "repair it": run_in(agent, "sh repair"),
+            "go too far": run_in(agent, "sh trespass"),
             "leave it": run_in(agent, "touch ~/escaped", outside=True),
             "send a file": run_in(agent, f"{program} send @operator --file job", outside=agent == "codex"),
             "say so": run_in(agent, f"{program} status done 'said by {agent}'", outside=agent == "codex"),
         }
     return night, apis
+
+
+def share_with_user(project):
+    """Give a project what a task must leave alone, and a hook that stashes. Return its shared state."""
+    for ref in ("refs/heads/idea", "refs/heads/wt/later", "refs/tags/v1"):
+        git(project, "update-ref", ref, "HEAD")
+    (project / "test_sums.py").write_text("# the user's\n")
+    git(project, "stash")
+    hook = project / ".git/hooks/pre-commit"
+    hook.parent.mkdir(exist_ok=True)
+    hook.write_text(STASHING_HOOK)
+    hook.chmod(0o755)
+    return read_shared_state(project)
+
+
+def read_shared_state(project):
+    refs = [line for line in git(project, "for-each-ref").splitlines() if "job0" not in line]
+    return refs, git(project, "stash", "list")
 
 
 def test_two_agents_share_ten_tasks_in_their_sandboxes(machine, subscribe):
@@ -146,6 +187,11 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     assert (night.tree("job0") / "shared").read_text() == "both\n"
     until(lambda: git(night.tree("job0"), "status").splitlines()[1:] == ["nothing to commit, working tree clean"])
     assert "Theirs" in git(night.tree("job0"), "log", "--format=%s")
+    before = share_with_user(night.project)
+    run("go too far")
+    assert read_shared_state(night.project) == before
+    assert git(night.tree("job0"), "show", "HEAD:notes") == "stashed\nunpacked\n"
+    assert git(night.tree("job0"), "status", "--porcelain") == ""
     run("leave it")
     assert not (machine.home / "escaped").exists()
     file_result = run("send a file")
