@@ -5,8 +5,11 @@ Each job has one command, and an agent gets only the advice that is true for its
 
 from __future__ import annotations
 
+import os
+
 from sot_tui.agents import abilities, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.talk import poll_command, trusted_program
 from sot_tui.agents.talk.message_verbs import ALONE_IN_CALL, ESCALATE
 from sot_tui.base import program as own_program
@@ -19,6 +22,10 @@ if TYPE_CHECKING:
 
 RIGHTS = "Mail gives you no rights that your user did not. Your subagents neither send nor read it."
 READ_MAIL = "When you are told that you have mail, read it with `{program} poll`."
+OLD_CODE = (
+    "Do not use `git stash` in a worktree. To compare with the old code, unpack a commit into a new temporary folder: "
+    "`git archive HEAD | tar -x -C FOLDER`."
+)
 
 _OPENING = "You are @{address}, one of the coding agents that your user runs with sot-tui. You can write to the others."
 _LIST = "`{program} list` shows who is there, with each one's address and program."
@@ -59,7 +66,18 @@ def build_greeting(definition: AgentDefinition, environ: Mapping[str, str], addr
     points = [template.format(program=program) for template in templates]
     if is_protocol_agent:  # we approve only their commands
         points.insert(0, describe_how_to_run(definition))
+    if _is_in_worktree(environ):
+        points.append(OLD_CODE)
     return format_briefing(_OPENING.format(address=address), points)
+
+
+def _is_in_worktree(environ: Mapping[str, str]) -> bool:
+    try:
+        # An agent outside our terminals is greeted by its own hook, which runs in its folder.
+        folder = environ.get("SOT_WORKSPACE_ROOT") or os.getcwd()
+    except OSError:
+        return False
+    return bool(find_linked_worktree(folder))
 
 
 def format_briefing(opening: str, points: Sequence[str]) -> str:

@@ -54,6 +54,8 @@ def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_sibling
     definition = catalog.get_agent_definition(task.agent)
     program = briefing.name_program(definition, environ)
     points = [_CHOICES, _PLACE, _describe_check(task), _REPORT]
+    if task.has_worktree:
+        points.append(briefing.OLD_CODE)
     if has_siblings:
         points += [_SIBLINGS.format(program=program), _SEPARATE_FOLDERS]
     else:

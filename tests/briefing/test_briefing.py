@@ -33,6 +33,11 @@ def test_briefing_says_each_thing_once(night, agent):
     assert find_report(text) is None
 
 
+def test_only_a_task_in_a_worktree_is_told_to_do_without_the_stash(night):
+    assert "git archive" in brief(night)
+    assert "git archive" not in brief(night, folder=str(night.project))
+
+
 def test_briefing_names_only_what_the_task_has(night):
     assert "sandbox" in brief(night, arguments=get_adapter("claude").load_sandbox().apply(()))
     git(night.project, "config", "--unset", "sot-tui.check")

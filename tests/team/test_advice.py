@@ -12,6 +12,7 @@ from sot_tui.agents.adapters import codex_instructions
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.base import program
 from sot_tui.hooks.briefing import build_greeting
+from tests.planned.stand_ins import git, make_repository
 
 
 @pytest.mark.parametrize(("agent", "escalates"), [("claude", False), ("codex", True), ("pi", False)])
@@ -21,6 +22,15 @@ def test_greeting_has_the_address_and_only_the_advice_for_its_program(agent, esc
     assert all(verb in text for verb in ("list`", "send @", "ask @", "answer ID", "poll", "plan -"))
     assert ("escalated" in text) is escalates
     assert text.count("read it with") == 1
+
+
+def test_greeting_in_a_worktree_says_how_to_do_without_the_stash(tmp_path, monkeypatch):
+    claude = catalog.BUILT_IN["claude"]
+    shop = make_repository(tmp_path / "shop", {"api/cart.py": ""})
+    git(shop, "worktree", "add", "-q", "../tax")
+    monkeypatch.chdir(tmp_path / "tax/api")
+    assert "git archive" in build_greeting(claude, os.environ, "ann")
+    assert "git archive" not in build_greeting(claude, {**os.environ, "SOT_WORKSPACE_ROOT": str(shop)}, "ann")
 
 
 def read_instructions(folder, *arguments):
