@@ -89,6 +89,7 @@ TABLE = AgentDefinition(
         ("manual", "--permission-mode default"),
         ("plan", "--permission-mode plan"),
     ),
+    unattended_mode="auto",
     mode_key="permissionMode",
     allow_unchecked="--allow-dangerously-skip-permissions",
     marks=(

@@ -44,6 +44,11 @@ TABLE = AgentDefinition(
         (RETRYING, r"^(?:[•◦] )?Reconnecting\.\.\. \d+/\d+ \(\d"),
     ),
     package="@openai/codex",
+    bundled_bubblewrap=(
+        "../codex-resources/bwrap",  # from its own installer
+        "../node_modules/@openai/codex-linux-*/vendor/*/codex-resources/bwrap",  # from `npm install --global`
+        "../../codex-linux-*/vendor/*/codex-resources/bwrap",
+    ),
     options=AgentCliOptionKinds(
         switches="--all --approve-for-me --cloud --dangerously-bypass-approvals-and-sandbox --full-auto --last "
         "--dangerously-bypass-hook-trust --include-non-interactive --no-alt-screen --no-daemon --oss --search "
@@ -68,6 +73,7 @@ TABLE = AgentDefinition(
         ("auto review", "--approve-for-me"),
         ("read only", "--sandbox read-only"),
     ),
+    unattended_mode="auto review",
     model_notice=r"• Model changed to (\S+)(?: (minimal|low|medium|high|xhigh|max|ultra))?(?: .*)?",
     session_variable="CODEX_THREAD_ID",
     joins_as="cx",

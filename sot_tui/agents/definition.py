@@ -176,6 +176,10 @@ class AgentDefinition(NamedTuple):
     """The npm package name."""
     older_packages: Argv = ()
     """The names under which earlier versions were published."""
+    unattended_mode: str = ""
+    """The one of `start_modes` that asks the user least. A plan offers it where the sandbox would not work."""
+    bundled_bubblewrap: Argv = ()
+    """Patterns for the `bwrap` that comes with it, relative to the real folder of its program."""
     options: AgentCliOptionKinds = AgentCliOptionKinds()
     modes: Pairs = ()
     """If we must restore the permission mode: the modes, strictest first, each with a pattern for its footer."""

@@ -13,6 +13,7 @@ from sot_tui.base import processes, runner
 from sot_tui.base.errors import RefusedError, UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import worktrees
+from sot_tui.work.confinement import marks
 from sot_tui.work.git_commands import building, failures
 
 if TYPE_CHECKING:
@@ -109,7 +110,7 @@ def _run_once(
     import signal  # noqa: PLC0415  (slow to import)
     import subprocess  # noqa: PLC0415  (slow to import, and few verbs start a process)
 
-    command, environ = building.build_git_command(folder, args, extra_env=extra_env)
+    command, environ = building.build_git_command(folder, (*marks.list_git_options(folder), *args), extra_env=extra_env)
     if timeout != WRITE_TIMEOUT_S:
         environ["GIT_OPTIONAL_LOCKS"] = "0"  # a read must not block other git commands
     pipe = subprocess.PIPE

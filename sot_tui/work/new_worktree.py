@@ -13,6 +13,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.work import git, ignored_files, worktree_hooks, worktree_journal, worktrees
 from sot_tui.work.branches import base_branch, refs, stacked, start_point
+from sot_tui.work.confinement import checkout_hook, marks
 from sot_tui.work.timed_process import GitReader
 from sot_tui.work.working_copy import setup_command
 from sot_tui.work.worktrees import WorktreeOrigin
@@ -65,6 +66,7 @@ def create_worktree(
             fork = git.read_output_or_empty(top, "merge-base", start.commit, tip)
             start = start._replace(commit=fork or start.commit)
         head = tip or start.commit
+        _mark_if_sandboxed(repo, path, start.base, is_earlier_work=bool(tip))
 
         journal.begin_operation(worktree_journal.WorktreeJournalEntry(worktree_journal.CREATION, branch, head))
         warnings = [*start.warnings, *_add_worktree(top, path, branch, head, journal)]
@@ -84,10 +86,11 @@ def recreate_worktree(top: str, path: str, branch: str, origin: WorktreeOrigin |
 
 def _check_out(top: str, path: str, branch: str, lock: int | bytes = b"") -> list[str]:
     """Check out a branch in a new worktree, and return any warning. Raises RefusedError."""
-    args = ("worktree", "add", "--quiet", "--", path, branch)
+    without_hooks = marks.list_git_options(path)
+    args = (*without_hooks, "worktree", "add", "--quiet", "--", path, branch)
     result = git.run(top, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
     if result.ok:
-        return []
+        return checkout_hook.run_confined(top, path) if without_hooks else []
     git_folder = worktrees.read_gitdir_from_dot_git_file(path)
     if git_folder and os.path.exists(f"{git_folder}/index") and not os.path.exists(f"{git_folder}/locked"):
         return [f"git's post-checkout hook failed: {result.error}"]  # the checkout is complete, and git keeps it
@@ -116,6 +119,15 @@ def _refuse_if_name_is_taken(top: str, path: str, branch: str) -> None:
         raise NameTakenError(f"there is a branch {branch} already, which may contain work; nothing was made")
     if any(os.path.realpath(tree.path) == os.path.realpath(path) for tree in git.find_repository(top).linked):
         raise NameTakenError(f"git still lists a worktree at {path}; run git worktree prune; nothing was made")
+
+
+def _mark_if_sandboxed(repo: git.Repository, path: str, base: str, *, is_earlier_work: bool) -> None:
+    try:
+        if not is_earlier_work:
+            marks.unmark(path)
+        marks.pass_on(repo, base, path)
+    except OSError as error:
+        raise RefusedError(f"{describe_error(error)}; nothing was made") from error
 
 
 def _mark_setup_as_pending(git_folder: str) -> list[str]:

@@ -14,6 +14,7 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project, worktree_journal, worktree_state, worktrees
 from sot_tui.work.branches import base_branch, landed
+from sot_tui.work.confinement import marks
 from sot_tui.work.outcomes.turn_refs import LASTING_REFS
 from sot_tui.work.working_copy import disposable, teardown
 
@@ -166,9 +167,7 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         journal.begin_operation(
             worktree_journal.WorktreeJournalEntry(worktree_journal.REMOVAL, tree.branch, tree.head, ignored)
         )
-        removal = git.run(
-            top, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=journal.lock
-        )
+        removal = _run_git_worktree_remove(repo, tree, journal.lock)
         if not removal.ok and journal.is_worktree_complete():
             journal.end_operation()
             raise RefusedError(removal.error)
@@ -183,6 +182,11 @@ def remove_worktree_and_branch(repo: Repository, tree: Worktree) -> str:
         finally:
             journal.end_operation()
     return ""
+
+
+def _run_git_worktree_remove(repo: Repository, tree: Worktree, lock: int | bytes = b"") -> git.GitResult:
+    args = (*marks.list_git_options(tree.path), "worktree", "remove", tree.path)  # it runs `git status` there
+    return git.run(repo.main.path, *args, timeout=git.WRITE_TIMEOUT_S, detached=True, stdin_data=lock)
 
 
 def _list_ignored_files_of_clean_worktree(path: str) -> tuple[str, ...]:
@@ -209,7 +213,7 @@ def remove_folder_only(repo: Repository, tree: Worktree, name: str) -> None:
     if not tree.missing:
         _save_reflog_commits(repo.main.path, tree._replace(branch=name), "HEAD")
         _delete_disposable_untracked_files(tree._replace(branch=name))
-    removal = git.run(repo.main.path, "worktree", "remove", tree.path, timeout=git.WRITE_TIMEOUT_S, detached=True)
+    removal = _run_git_worktree_remove(repo, tree)
     if not removal.ok:
         raise RefusedError(removal.error)
 

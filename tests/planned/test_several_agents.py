@@ -40,7 +40,9 @@ def plan_list(plan, shop, tmp_path, monkeypatch):  # noqa: ARG001
         (tmp_path / name).touch(0o755)
     for sandbox in (ClaudeSandbox, CodexSandbox):
         monkeypatch.setattr(sandbox, "try_out", lambda *_: None)
+    monkeypatch.setattr(agent_choice, "SystemConfinement", dict)
     agent_choice._try_sandbox.cache_clear()
+    agent_choice._try_confinement.cache_clear()
     return lambda **fields: plan(tasks=(), source=LIST, **fields)
 
 
@@ -102,6 +104,20 @@ async def test_plan_with_a_sandbox_that_does_not_work_is_shown_with_the_cause_an
     warning, _trial = (await plan_list(mode="sandbox", preview=True)).warnings
     assert warning.problem == "Claude Code's sandbox does not work here: socat is not installed"
     with pytest.raises(RefusedError, match="socat"):
+        await plan_list(mode="sandbox")
+    assert not engine.core.fleet.planned_tasks
+
+
+async def test_plan_whose_checks_cannot_be_confined_offers_another_mode_and_is_not_stored(
+    engine, plan_list, monkeypatch
+):
+    def fail(_environ):
+        raise RefusedError("It cannot be confined")
+
+    monkeypatch.setattr(agent_choice, "SystemConfinement", fail)
+    warning, _trial = (await plan_list(mode="sandbox", agent="codex", preview=True)).warnings
+    assert (warning.problem, warning.mode) == ("It cannot be confined", "auto review")
+    with pytest.raises(RefusedError, match="cannot be confined"):
         await plan_list(mode="sandbox")
     assert not engine.core.fleet.planned_tasks
 

@@ -32,6 +32,9 @@ _TCP_REMOTE_ADDRESS = 2
 _TCP_STATE = 3
 _TCP_OWNER = 7
 _TCP_INODE = 9
+# Positions in a line of /proc/net/unix. Only a socket that is bound has a path.
+_UNIX_INODE = 6
+_UNIX_PATH = 7
 
 _TCP_LISTENING = "0A"
 _TERMINAL_PREFIX_BY_MAJOR = {136: "pts/", 4: "tty"}
@@ -103,10 +106,7 @@ def list_children(pid: int) -> list[int]:
 
 
 def list_listening_ports(pid: int) -> list[int]:
-    sockets = set[str]()
-    for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
-        with suppress(OSError):
-            sockets.add(os.readlink(f"{ROOT}/{pid}/fd/{descriptor}"))
+    sockets = _list_open_files(pid)
     if not any(name.startswith("socket:") for name in sockets):
         return []
     return [
@@ -114,6 +114,35 @@ def list_listening_ports(pid: int) -> list[int]:
         for fields in _read_tcp_sockets(str(pid))
         if fields[_TCP_STATE] == _TCP_LISTENING and f"socket:[{fields[_TCP_INODE]}]" in sockets
     ]
+
+
+def list_unix_socket_folders() -> set[str]:
+    """Return the folders in which the processes of this network namespace have bound Unix sockets."""
+    with open(f"{ROOT}/net/unix", "rb") as table:
+        rows = [os.fsdecode(line).removesuffix("\n").split(maxsplit=_UNIX_PATH) for line in table.readlines()[1:]]
+    folders = set()
+    relative = {}
+    for fields in rows:
+        path = "".join(fields[_UNIX_PATH:])
+        if path.startswith("/"):
+            folders.add(os.path.dirname(path))
+        elif path and not path.startswith("@"):  # an abstract socket has no file
+            relative[f"socket:[{fields[_UNIX_INODE]}]"] = os.path.dirname(path)
+    # The table does not say from where a relative path started. Its owner is most likely still there.
+    for pid in list_pids() if relative else ():
+        with suppress(OSError):
+            owned = relative.keys() & _list_open_files(pid)
+            folders.update(f"{read_cwd(pid)}/{relative[name]}" for name in owned)
+    return folders
+
+
+def _list_open_files(pid: int) -> set[str]:
+    """Return what a process's descriptors lead to, such as a path or `socket:[4711]`."""
+    names = set[str]()
+    for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
+        with suppress(OSError):
+            names.add(os.readlink(f"{ROOT}/{pid}/fd/{descriptor}"))
+    return names
 
 
 def has_file_open(pid: int, path: str) -> bool:

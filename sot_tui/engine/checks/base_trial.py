@@ -24,6 +24,8 @@ class BaseTrial:
     subject: object
     """Identifies the commit and the commands that a plan asked about. None if no plan did."""
     began: float
+    is_confined: bool = False
+    job: asyncio.Task[None] | None = None
     result: BaseResult | None = None
     """None while it runs."""
     is_announced: bool = False
@@ -43,10 +45,23 @@ class BaseTrials:
     def is_running(self) -> bool:
         return any(trial.result is None for trial in self.latest.values())
 
-    def start(self, folder: str, caller_pid: int, base: str | None = None, subject: object = None) -> BaseTrial:
-        trial = BaseTrial(subject, self._core.home.clock.now())
+    def start(
+        self,
+        folder: str,
+        caller_pid: int,
+        base: str | None = None,
+        subject: object = None,
+        *,
+        is_confined: bool = False,
+    ) -> BaseTrial:
+        earlier = self.latest.get(folder)
+        if earlier and earlier.job and not earlier.is_announced:
+            earlier.job.cancel()  # nobody would read its result, and the new trial would wait for it
+        trial = BaseTrial(subject, self._core.home.clock.now(), is_confined)
         self.latest[folder] = trial
-        self._runner.submit(os.urandom(8).hex(), partial(self._run, trial, folder, base, caller_pid), lane=folder)
+        trial.job = self._runner.submit(
+            os.urandom(8).hex(), partial(self._run, trial, folder, base, caller_pid), lane=folder
+        )
         return trial
 
     async def close(self) -> None:
@@ -58,7 +73,7 @@ class BaseTrials:
         workers = WorkerLauncher(self._core, WORKER_MODULE)
         try:
             environ = await workers.read_environment(caller_pid)
-            task = {"project": folder, "branch": base}
+            task = {"project": folder, "branch": base, "is_confined": trial.is_confined}
             result = await workers.run(BaseResult, environ, task, progress=lambda _: asyncio.sleep(0))
         except SotError as error:
             result = BaseResult(has_passed=False, message=f"The check could not be tried: {error.message}")

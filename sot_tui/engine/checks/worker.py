@@ -32,7 +32,7 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
         is_cancelled=reporter.is_cancelled,
     )
     if "project" in task:
-        return try_base(context, task["project"], task["branch"])
+        return try_base(context, task["project"], task["branch"], is_confined=task["is_confined"])
     earlier = decode_value(CheckDetails, task["earlier"], lenient=True)
     if task.get("search"):
         return advance_search(context._replace(time_limit=task["time_limit"]), earlier)

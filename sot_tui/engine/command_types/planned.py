@@ -49,6 +49,8 @@ class TaskPlan(CommandResult):
     """`REPLY_LOST` if the tasks may have been stored all the same."""
     last_machine: str = ""
     """In the preview of a list: the server that got the project's last one."""
+    is_waiting: bool = False
+    """Nothing was stored, because of `PlanTasks.awaits_base`. Send the plan again once the trial has ended."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -110,6 +112,8 @@ class PlanTasks(UsesCallerEnvironment, Command[TaskPlan], name="plan_tasks", if_
     """The id of the agent's proposal whose text `source` has."""
     usual_way: UsualWay | None = None
     """For a copy: how the agents would run at home."""
+    awaits_base: bool = False
+    """Store no sandboxed task until it is known whether its base passes confined."""
 
 
 @frozen

@@ -56,7 +56,7 @@ _PATH_KEYS = frozenset(
         "watched",
     }
 )
-_FILES_NAMED_AFTER_FOLDERS = ("reviews/{}", "left-out/{}.json", "earlier-changes/{}")
+_FILES_NAMED_AFTER_FOLDERS = ("reviews/{}", "left-out/{}.json", "earlier-changes/{}", "sandboxed/{}")
 _MAX_FILE_BYTES = 1 << 26
 
 

@@ -20,6 +20,7 @@ from sot_tui.fleet.planned.agents import TaskAgent, name_agent
 from sot_tui.fleet.planned.task_file import StoredTask
 from sot_tui.fleet.planned.warnings import agents as warnings
 from sot_tui.work.checks.inputs import read_approved_check
+from sot_tui.work.confinement.system import SystemConfinement
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -78,7 +79,10 @@ class AgentChoice:
         # Claude Code's sandbox would deny a check such as `CI=1 make test` for its syntax.
         self.allows_check = self.mode in {EDITS_AND_CHECK, SANDBOX}
         self.passed_trials = self._defaults.passed_trials
+        self.mode_without_sandbox = self._choose_mode_without_sandbox()
         self.agents = {key: self._compare(self._build_agent(key), usual) for key in calls}
+        if self.mode == SANDBOX and not any(map(warnings.BROKEN_SANDBOX.covers, self.warnings)):
+            self._require_confinement(environ)
 
     def assign(self, tasks: Sequence[PlannedTask], lines: Sequence[int]) -> list[StoredTask]:
         """Two agents that share a list take turns, unless the user has chosen one for a task's line."""
@@ -135,6 +139,22 @@ class AgentChoice:
             return SANDBOX
         return request.mode
 
+    def _choose_mode_without_sandbox(self) -> str:
+        if self.can_allow_check:
+            return EDITS_AND_CHECK
+        return self._known.tables[self._request.agent].unattended_mode or USUAL
+
+    def _require_confinement(self, environ: Mapping[str, str]) -> None:
+        """Add the warning that forbids storing the plan, unless the set-up and the check can be confined."""
+        try:
+            _try_confinement(tuple(environ.items()), self._trial_period)
+        except RefusedError as error:
+            self.warnings.append(warnings.warn_of_missing_confinement(error.message, self.mode_without_sandbox))
+
+    @property
+    def _trial_period(self) -> int:
+        return int(self._home.clock.now() // _TRIAL_KEPT_SECS)
+
     def _compare(self, agent: TaskAgent, usual: UsualWay) -> TaskAgent:
         """Warn of what guards the agent less than usual, and have its tasks remember that for their landing."""
         call = self._calls[agent.key]._replace(environ=self.environments[agent.key])
@@ -179,10 +199,9 @@ class AgentChoice:
         try:
             argv = sandbox.apply(argv, (*table.start, *added))
             program = find_installed_program(table._replace(program=call.program or table.program), environ)
-            period = int(self._home.clock.now() // _TRIAL_KEPT_SECS)
-            _try_sandbox(table.key, program, tuple(environ.items()), self._project, period)
+            _try_sandbox(table.key, program, tuple(environ.items()), self._project, self._trial_period)
         except RefusedError as error:
-            self.warnings.append(warnings.warn_of_broken_sandbox(table.name, error.message))
+            self.warnings.append(warnings.warn_of_broken_sandbox(table.name, error.message, self.mode_without_sandbox))
         return argv
 
 
@@ -192,3 +211,8 @@ def _try_sandbox(agent: str, program: str, environ: tuple[tuple[str, str], ...],
     sandbox = get_adapter(agent).load_sandbox()
     if sandbox:
         sandbox.try_out(program, dict(environ), project)
+
+
+@lru_cache(maxsize=8)
+def _try_confinement(environ: tuple[tuple[str, str], ...], _period: int) -> None:
+    SystemConfinement(dict(environ))

@@ -106,10 +106,10 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         warnings = await context.in_thread(partial(_list_warnings, core, draft, choice, stored))
         warnings += tuple(map(machine_warnings.warn_of_shell, shell.notes))
         if not command.preview:
-            _refuse_for(warnings, is_doubt)
-            _refuse_for(warnings, BROKEN_SANDBOX.covers)
-        report = await base.examine_base(context, command, draft.tasks[0])
-        if not command.preview:
+            _refuse_for(warnings, is_doubt, BROKEN_SANDBOX.covers)
+        report = await base.examine_base(context, command, draft.tasks[0], choice)
+        if not (command.preview or report.holds_plan):
+            _refuse_for(report.warnings, BROKEN_SANDBOX.covers)
             await context.in_thread(choice.remember_mode)
             completed = _complete_tasks(core, command, draft, stored)
             with planned_environment.keep_environment(core.environ, shell.variables, completed) as kept:
@@ -142,6 +142,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         can_allow_check=choice.can_allow_check,
         base=report.description,
         running_trials=running_trials,
+        is_waiting=report.holds_plan,
         last_machine=await context.in_thread(_read_last_machine, core, command, project),
     )
 
@@ -220,9 +221,9 @@ def _read_last_machine(core: EngineCore, command: PlanTasks, project: str) -> st
     return ""
 
 
-def _refuse_for(warnings: Sequence[PlanWarning], is_refusal: Callable[[PlanWarning], bool]) -> None:
-    for warning in warnings:
-        if is_refusal(warning):
+def _refuse_for(warnings: Sequence[PlanWarning], *refusals: Callable[[PlanWarning], bool]) -> None:
+    for is_refusal in refusals:
+        for warning in filter(is_refusal, warnings):
             raise RefusedError(warning.problem)
 
 

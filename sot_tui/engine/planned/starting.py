@@ -32,7 +32,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.task_file import FAILED, RUNNING, WAITING
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.hooks import task_briefing
-from sot_tui.work import git, side_folders, worktrees
+from sot_tui.work import git, worktrees
 from sot_tui.work.branches import refs
 from sot_tui.work.checks.inputs import read_approved_check
 from sot_tui.work.checks.stray_files import remember_main_checkout
@@ -203,7 +203,6 @@ class TaskStart:
             base = refs.find_present_name(GitReader(task.root), base)
         request = replace(request, worktree=task.short_name, base=base)
         stack_on = verdict.stack_on if is_same_repository else ""
-        side_folders.delete_orphans(side_folders.CACHES)  # one of this name may have been deleted by hand
         created = new_row.create_worktree(self._core.home, self._core.environ, request, stack_on)
         if isinstance(created, TerminalRequestRefused):
             raise RefusedError(created.message)

@@ -170,9 +170,7 @@ def plan_launch(
         *tail,
     )
     if definition.server:
-        # Our sandbox takes the place of the user's rules anyway, and needs the server.
-        loses_rules = not _find_sandbox(row) and deny_rules.are_lost_with_server(row, (*added, *options), agent_env)
-        argv = _add_server_arguments(definition, argv, agent_argv[1:], row_folder, loses_rules=loses_rules)
+        argv = _add_server_arguments(row, definition, argv, agent_argv[1:], agent_env, row_folder)
     if address:
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", address, *argv)
     loads_conversation = bool(old_conversation) and definition.loads_conversation_late
@@ -256,13 +254,20 @@ def _find_sandbox_place(row: Row) -> SandboxPlace:
 
 
 def _add_server_arguments(
-    definition: AgentDefinition, argv: Argv, agent_arguments: Argv, row_folder: str, *, loses_rules: bool
+    row: Row,
+    definition: AgentDefinition,
+    argv: Argv,
+    agent_arguments: Argv,
+    environ: Mapping[str, str],
+    row_folder: str,
 ) -> Argv:
     """Return the command line that gives the agent its own server, or that runs it without one."""
     if arguments.has_option_or_subcommand(
         definition, agent_arguments, " ".join((*definition.serverless, definition.client[0]))
     ):
         return argv  # the user has already chosen
+    # Our sandbox takes the place of the user's rules anyway, and needs the server.
+    loses_rules = not _find_sandbox(row) and deny_rules.are_lost_with_server(row, agent_arguments, environ)
     if loses_rules or _must_run_without_agent_server(definition, agent_arguments):
         return (argv[0], *definition.serverless, *argv[1:])
     return (*own_server.build_private_server_argv_prefix(definition.key, paths.answer_socket_path(row_folder)), *argv)

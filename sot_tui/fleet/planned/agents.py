@@ -14,10 +14,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
 
 _MEANINGS = {
-    SANDBOX: (
-        "it never asks. Its commands are offline, and write only to its folder, git and temporary files. "
-        "The set-up and the check still run with your rights"
-    ),
+    SANDBOX: "it never asks. Its commands and the check are offline, and write only to the task's own files",
     EDITS_AND_CHECK: "it edits files and runs exactly the project's check without asking",
 }
 

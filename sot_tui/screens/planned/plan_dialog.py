@@ -15,8 +15,11 @@ from textual.widgets import Button
 from sot_tui.engine.client import format_command_failure
 from sot_tui.fleet.machine_keys import prefix_key_with_machine
 from sot_tui.fleet.planned.task_list import ListLine
+from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
 from sot_tui.fleet.planned.warnings.machine import NEEDS_OPEN_DASHBOARD
+from sot_tui.fleet.planned.warnings.project import BASE_FAILS
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
+from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.planned import corrections, places, plan_text
 from sot_tui.screens.planned.plan_rows import (
@@ -24,7 +27,7 @@ from sot_tui.screens.planned.plan_rows import (
 )
 from sot_tui.screens.planned.plan_view import PlanView
 from sot_tui.screens.planned.settling import WarningSettler
-from sot_tui.screens.planned.trials import follow_trials
+from sot_tui.screens.planned.trials import follow_trials, wait_for_trial
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -34,6 +37,8 @@ if TYPE_CHECKING:
     from sot_tui.engine.client import PlanTasks, TaskPlan
     from sot_tui.screens.actions import UserAction
     from sot_tui.screens.window_state import MachineState
+
+_WAITING = "waiting for the base"
 
 
 class Unplanned(Enum):
@@ -138,6 +143,8 @@ class PlanDialog(PlanView[str | Unplanned]):
     # -- corrections ---------------------------------------------------------------------------------------------------
 
     def _run_job(self, job: Awaitable[None]) -> None:
+        if self.workers.cancel_group(self, _WAITING):  # the user has agreed only to the plan as it was
+            self.show_step("")
         self.run_worker(job, group=OPENING, exit_on_error=False)
 
     def _revise(self, request: PlanTasks) -> None:
@@ -214,9 +221,20 @@ class PlanDialog(PlanView[str | Unplanned]):
         if question := self._settler.find_unasked_question():
             self._run_job(self._settler.settle(question, Solution.ANSWER_QUESTION))
         else:
-            self._run_job(self._store())
+            is_waiting = any(worker.group == _WAITING for worker in self.workers)
+            self._run_job(self._store(awaits_base=not is_waiting))
 
-    async def _store(self) -> None:
+    async def _store_after_trial(self, waiting: TaskPlan) -> None:
+        """Store the plan once the trial of its base has ended, unless that has failed."""
+        confirm = key_label_for("confirm", KeyContext.PLAN)
+        self.show_step(f"Trying the base in the sandbox first. {confirm} starts at once")
+        await wait_for_trial(places.find_place(self.machine_state, self.request, waiting).machine, waiting)
+        self.show_step("")
+        await self.preview(self.request)
+        if not any(BASE_FAILS.covers(warning) or BROKEN_SANDBOX.covers(warning) for warning in self.warnings):
+            await self._store(awaits_base=True)
+
+    async def _store(self, *, awaits_base: bool) -> None:
         """Store the plan, and close with the first task's id. If the engine refuses, stay open and say why."""
         machine_state = self.machine_state
         source = self.request.source
@@ -225,10 +243,13 @@ class PlanDialog(PlanView[str | Unplanned]):
             as_read = self.reading.source
             source = source._replace(run=as_read.run, nested=as_read.nested)
         self.show_step(f"Sending to {self.request.machine} …" if self.request.machine else "")
-        plan = await machine_state.client.run_command(replace(self.request, source=source))
+        plan = await machine_state.client.run_command(replace(self.request, source=source, awaits_base=awaits_base))
         self.show_step("")
         if not plan.succeeded or not plan.tasks:
             self.show_error(format_command_failure("planned", plan.message, plan.code))
+            return
+        if plan.is_waiting:
+            self.run_worker(self._store_after_trial(plan), group=_WAITING, exit_on_error=False)
             return
         count = len(plan.tasks)
         where = f" on {self.request.machine}" if self.request.machine else ""

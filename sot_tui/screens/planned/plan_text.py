@@ -11,7 +11,7 @@ from sot_tui.fleet.planned.task_list import IN_ORDER, MEANINGS, RUN_COSTS
 from sot_tui.fleet.planned.values import format_time_limit
 from sot_tui.fleet.planned.warnings.kinds import get_kind
 from sot_tui.fleet.planned.warnings.trials import ON_TRIAL
-from sot_tui.fleet.planned.warnings.values import PlanKeys, Solution
+from sot_tui.fleet.planned.warnings.values import Solution
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 
@@ -38,12 +38,14 @@ def label_fixing_key(warning: PlanWarning, request: PlanTasks) -> str:
     solution = find_solution(warning, request)
     if solution is None:
         return "look again"
+    if solution is Solution.LEAVE_SANDBOX:
+        return "no sandbox"
     return "try it" if solution in {Solution.TRY_AGENT, Solution.TRY_AGENT_AGAIN} else "fix"
 
 
 def describe_remedy(warning: PlanWarning, request: PlanTasks, machine: str) -> str:
-    keys = PlanKeys(key_label_for("settle", KeyContext.PLAN), key_label_for("mode", KeyContext.PLAN))
-    return name_machine(get_kind(warning).advise_in_dashboard(warning, request.agent, keys), machine)
+    fix_key = key_label_for("settle", KeyContext.PLAN)
+    return name_machine(get_kind(warning).advise_in_dashboard(warning, request.agent, fix_key), machine)
 
 
 def describe_shown_issue() -> str:

@@ -55,7 +55,7 @@ class WarningSettler:
         reading = self._view.reading
         corrected = {
             Solution.USE_SANDBOX: replace(request, mode=SANDBOX),
-            Solution.TRY_SANDBOX_AGAIN: request,
+            Solution.LEAVE_SANDBOX: replace(request, mode=warning.mode),
             Solution.CHANGE_MODE: corrections.choose_next_mode(request, plan),
             Solution.RUN_IN_ORDER: corrections.change_list(request, run=IN_ORDER),
             Solution.RUN_IN_PHASES: corrections.change_list(request, run=PHASES),

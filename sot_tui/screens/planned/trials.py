@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
+from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.engine.client import CountTrials
 from sot_tui.screens.planned.places import find_place
 
@@ -25,23 +26,28 @@ class OpenPlan(Protocol):
 
 async def follow_trials(machine: MachineState, dialog: OpenPlan) -> None:
     """Begin the check of the base, and then preview again whenever a trial ends. It runs until it is cancelled."""
-    begun_on = None
+    begun_for = None
     is_outdated = True
     while True:
         shown = dialog.plan
-        is_outdated |= begun_on != dialog.request.machine
+        # The base is tried anew on another machine, and with other rights.
+        conditions = (dialog.request.machine, any(agent.mode == SANDBOX for agent in shown.agents))
+        is_outdated |= begun_for != conditions
         if shown.base and (
             is_outdated or await _has_trial_ended(find_place(machine, dialog.request, shown).machine, shown)
         ):
             request = dialog.request
-            plan = await machine.client.run_command(
-                replace(request, preview=True, try_base=begun_on != request.machine)
-            )
-            begun_on = request.machine
+            plan = await machine.client.run_command(replace(request, preview=True, try_base=begun_for != conditions))
+            begun_for = conditions
             # A correction that the user has made meanwhile must not be undone.
             is_outdated = dialog.request is not request or dialog.plan is not shown
             if plan.succeeded and not is_outdated:
                 dialog.show_plan(request, plan)
+        await asyncio.sleep(POLL_SECS)
+
+
+async def wait_for_trial(machine: MachineState, plan: TaskPlan) -> None:
+    while not await _has_trial_ended(machine, plan):  # noqa: ASYNC110  (it runs in the engine)
         await asyncio.sleep(POLL_SECS)
 
 

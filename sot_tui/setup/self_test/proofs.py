@@ -28,6 +28,7 @@ from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok
 from sot_tui.setup.self_test import stand_in_agent
 from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import LocalEngineClient
+from sot_tui.work.confinement.system import SystemConfinement
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -53,10 +54,20 @@ def run_self_test(environ: Mapping[str, str]) -> list[DoctorFinding]:
     with ExitStack() as clean_up:
         clean_up.callback(shutil.rmtree, folder, ignore_errors=True)
         findings = SelfTest(folder, environ, clean_up).run_checks()
+    findings.append(_try_confinement(environ))
     return [
         _describe_system(),
         *(item._replace(fact=_redact_paths_in_error(item.fact, folder, environ)) for item in findings),
     ]
+
+
+def _try_confinement(environ: Mapping[str, str]) -> DoctorFinding:
+    """A failure is no fault of the installation, since a plan then refuses the sandbox and all else works."""
+    try:
+        confiner = os.path.basename(SystemConfinement(environ).program)
+    except RefusedError as error:
+        return DoctorFinding(FindingLevel.WARN, "confinement", error.message)
+    return ok("confinement", f"{confiner} keeps a sandboxed task's check from your files and sockets")
 
 
 def _describe_system() -> DoctorFinding:

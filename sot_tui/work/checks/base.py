@@ -10,6 +10,7 @@ from sot_tui.work.branches import start_point
 from sot_tui.work.checks import inputs
 from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.checks.values import FRESH_SECS, BaseResult
+from sot_tui.work.confinement import marks
 from sot_tui.work.merges import locking, passed_trees, planning, workbench
 from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 
@@ -18,20 +19,36 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.plan import MergePlan
 
 
-def try_base(context: MergeContext, folder: str, base: str | None = None) -> BaseResult:
-    """Fetch `base` and check it, unless it has just passed. None is the checkout's commit. Raises SotError."""
+def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_confined: bool = False) -> BaseResult:
+    """Fetch `base` and check it, unless it has just passed. None is the checkout's commit. Raises SotError.
+
+    If it fails confined, it is also tried with the user's rights, to tell whether the confinement is the cause.
+    """
     work_tree = checkout.find_checkout(folder)
     start = start_point.choose_start_point(folder, base or work_tree.head)
     name = start.name if base else work_tree.branch
     # A base that is a commit or only a remote branch is checked out under the name of the user's branch.
     branch = start.base if start.base and not start.missing_base_ref else work_tree.branch
     work_tree = work_tree._replace(base=branch, branch=branch, head=start.commit)
+    if marks.is_branch_marked(git.find_repository(folder), branch):  # that work never gets the user's rights
+        return _try_commit(context, work_tree, name, is_confined=True)
+    result = _try_commit(context, work_tree, name, is_confined=is_confined)
+    if result.has_passed or not is_confined:
+        return result
+    unconfined = _try_commit(context, work_tree, name, is_confined=False)
+    if not unconfined.has_passed:
+        return unconfined
+    cause = pick_failure_line(result.output) or result.message
+    return result._replace(message=f"{name} passes only outside the sandbox: {cause}", needs_users_rights=True)
+
+
+def _try_commit(context: MergeContext, work_tree: checkout.Checkout, name: str, *, is_confined: bool) -> BaseResult:
     # It starts again each time that it has given way to a merge.
     while True:
         try:
             with locking.lock_repository(context, work_tree.common, gives_way=True):
-                plan = planning.plan_merge_of_committed_work(work_tree, (), start.commit)
-                return _check(context, plan, name)
+                plan = planning.plan_merge_of_committed_work(work_tree, (), work_tree.head)
+                return _check(context, plan._replace(is_sandboxed=is_confined), name)
         except MergeStoppedError as stopped:
             context.raise_if_cancelled()
             if stopped.result.failure is not MergeFailureReason.CANCELLED:

@@ -12,6 +12,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, remove_worktree, worktrees
 from sot_tui.work.branches import base_branch, landed, refs, stacked
+from sot_tui.work.confinement import marks
 from sot_tui.work.decisions import recording
 from sot_tui.work.merges import dry_run, uncommitted
 from sot_tui.work.timed_process import GitReader
@@ -70,6 +71,7 @@ class FollowerMove:
 
     def run(self) -> MovedTask | MoveConflict:
         checkout = self._checkout
+        marks.pass_on(git.find_repository(self._top), self._base, self._top)
         old_version = self._read_version()
         files = uncommitted.read_uncommitted_files(self._top)
         old = _snapshot_files(self._top, checkout.head, files.names)

@@ -109,7 +109,7 @@ class ScratchCommands:
         self._context.begin_stage(MergeStage.CHECK)
         self._refuse_foreign_code()
         copied = disposable.read_record(self._scratch.working_copy.git_folder)
-        warning = databases.describe_shared_database(self._scratch.path, copied)
+        warning = "" if self._scratch.is_confined else databases.describe_shared_database(self._scratch.path, copied)
         if warning:
             self._context.on_output(f"{warning}\n".encode())
         commit = self._scratch.read_git_output("rev-parse", "HEAD")
@@ -161,7 +161,7 @@ class ScratchCommands:
         command = self._scratch.plan.settings.teardown
         if self._needs_teardown and command and teardown.may_run(plan.checkout, command, plan.consent.teardown):
             self._needs_teardown = False
-            failure = teardown.run_teardown(scratch.path, command, self._environ)
+            failure = teardown.run_teardown(scratch.path, command, self._environ, scratch.rights)
             if failure:
                 self._context.on_output(os.fsencode(f"\nThe {failure}\n"))
 
@@ -229,8 +229,12 @@ class ScratchCommands:
 
         # A server that the set-up starts is for the check, if a teardown will stop it.
         serves_check = step is _SETUP and bool(scratch.plan.settings.teardown)
+
+        def run(command_line: tuple[str, ...], variables: dict[str, str]) -> int:
+            return project.run_program(command_line, scratch.path, variables, on_output, stop_children=not serves_check)
+
         try:
-            code = project.run_program(argv, scratch.path, environ, on_output, stop_children=not serves_check)
+            code = scratch.rights.run(argv, environ, run, is_setup=step is _SETUP)
             failure = f"failed (exit {code})" if code else ""
         except TimeoutError:
             code = 0
@@ -260,6 +264,8 @@ class ScratchCommands:
             ran_without = (
                 f". It ran without {len(left_out):,} uncommitted {files}: {join_names_with_limit(left_out, 3)}"
             )
+        if self._scratch.is_confined:
+            ran_without += ". It ran confined, as for any sandboxed task"
         if base and self._fails_on_base(step, base[1]):
             message += f", and also fails on {base[0]} alone{self._describe_what_is_missing(missing, outcome)}"
             step = MergeFailureReason.PROJECT

@@ -76,7 +76,12 @@ def _find_configured_hooks(checkout: str, config: Mapping[str, str], event: str)
 
 
 def find_hooks(
-    checkout: str, common: str, config: Mapping[str, str], onto: str, changes: Sequence[ChangedPath]
+    checkout: str,
+    common: str,
+    config: Mapping[str, str],
+    onto: str,
+    changes: Sequence[ChangedPath],
+    names: Sequence[str] = _ALL_HOOKS,
 ) -> tuple[GitHook, ...]:
     """Return the git hooks that `checkout` would have after `changes` are applied to the commit `onto`.
 
@@ -92,7 +97,7 @@ def find_hooks(
         modes = {entry.partition("\t")[2]: entry.split()[0] for entry in listing}
         modes |= {change.name: change.mode for change in changes if change.mode in {"100755", "120000"}}
     hooks = []
-    for name in _ALL_HOOKS:
+    for name in names:
         hooks += _find_configured_hooks(checkout, config, name)
         path = os.path.normpath(f"{folder}/{name}")
         absolute = os.path.join(checkout, path)

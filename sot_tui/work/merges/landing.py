@@ -410,6 +410,8 @@ class _Landing:
             options = options._replace(check=False)
             result = plan.result._replace(lock_files=())
             plan = plan._replace(hooks=(), result=result) if plan.settings.setup else plan
+        if self._is_rehearsal and any(task.plan.is_sandboxed for task in self._tasks):
+            plan = plan._replace(hooks=())  # only a landing that the user has confirmed gives that work their rights
         built = BuiltMergeCommit(plan.onto, "", ())
         if plan.commit_subjects or plan.is_in_place:
             with _naming_opponents(plan, chain):

@@ -25,7 +25,10 @@ _KEEP_SECS = KEEP_DAYS * 86400
 def _get_path(plan: MergePlan, tree: str) -> str:
     import hashlib  # noqa: PLC0415  (slow to import)
 
-    digest = hashlib.sha256(ascii((plan.common, tree, plan.settings.check_recipe)).encode()).hexdigest()
+    subject = ascii((plan.common, tree, plan.settings.check_recipe))
+    if plan.is_sandboxed:  # a pass with the user's rights says nothing about this
+        subject += " confined"
+    digest = hashlib.sha256(subject.encode()).hexdigest()
     return f"{paths.tui_state_folder(os.environ)}/passed/{digest}"
 
 

@@ -113,6 +113,8 @@ class MergePlan(NamedTuple):
     """What the agent has left where the merge does not take it, such as `2 commits on try-redis`."""
     home_machine: str | None = None
     """In a server's copy, the machine whose branch is the real target."""
+    is_sandboxed: bool = False
+    """It holds a sandboxed task's work, so the project's commands run confined."""
     if_committed: MergePlan | None = None
     """The plan once `uncommitted_files` are committed. `planning.foresee_refusals` sets this and the fields below."""
     commit_trial_error: str = ""

@@ -18,6 +18,7 @@ from sot_tui.work import checkout, copies, git, project, worktree_journal, workt
 from sot_tui.work.branches import base_branch, stacked
 from sot_tui.work.branches.refs import is_commit_id
 from sot_tui.work.branches.stray_work import list_stray_work
+from sot_tui.work.confinement import marks
 from sot_tui.work.conflicts import replay
 from sot_tui.work.decisions.guard import read_clearance
 from sot_tui.work.earlier_changes import find_earlier_changes
@@ -405,7 +406,15 @@ def plan_merge_of_committed_work(
         work_tree=work_tree,
         for_request=for_request,
         home_machine=copies.find_home_of_branch(work_tree.common, target),
+        is_sandboxed=_holds_sandboxed_work(top, all_occupants),
     )
+
+
+def _holds_sandboxed_work(top: str, all_occupants: Sequence[AgentOrShellInFolder]) -> bool:
+    if marks.is_marked(top):
+        return True
+    sandboxed = [occupant for occupant in all_occupants if marks.is_terminal_sandboxed(occupant.row)]
+    return bool(targets.list_agents_and_shells_in_checkout(top, sandboxed))
 
 
 def _find_user_checkout(repo: Repository, target: str, source: Worktree) -> str:

@@ -46,7 +46,7 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
         for draft in _list_drafts(base, ours, theirs):
             with open(path, "wb") as file:
                 file.write(os.fsencode(draft))
-            code, output = run_cancellable_command(context, argv, folder, environ)
+            code, output = _run_tool(context, scratch, argv, folder, environ)
             with open(path, "rb") as file:
                 result = file.read()
             if not code and keeps_both_sides(base, ours, theirs, os.fsdecode(result)):
@@ -62,6 +62,21 @@ def regenerate_lock_files(context: MergeContext, scratch: ScratchWorktree, metho
     tree = tree_edits.replace_files_in_tree(reader, plan.result.tree, files)
     changes = tuple(inspection.list_changed_paths(plan.source.path, plan.onto, tree))
     return plan._replace(result=plan.result._replace(tree=tree), changes=changes)
+
+
+def _run_tool(
+    context: MergeContext, scratch: ScratchWorktree, argv: tuple[str, ...], folder: str, environ: dict[str, str]
+) -> tuple[int, list[str]]:
+    """A package manager may build the project to read its metadata, so it has the rights of the set-up."""
+    output = list[str]()
+
+    def run(command: tuple[str, ...], variables: dict[str, str]) -> int:
+        nonlocal output
+        code, output = run_cancellable_command(context, command, folder, variables)
+        return code
+
+    code = scratch.rights.run(argv, environ, run, is_setup=True)
+    return code, output
 
 
 def _list_drafts(base: str, ours: str, theirs: str) -> Iterator[str]:

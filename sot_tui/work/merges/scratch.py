@@ -19,6 +19,7 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, ignored_files, project, side_folders
+from sot_tui.work.confinement.commands import CommandRights, Confinement
 from sot_tui.work.git_commands.building import ask_for_git_folder, build_git_command
 from sot_tui.work.git_commands.failures import describe_failure
 from sot_tui.work.merges import hooks, inspection, locking
@@ -81,6 +82,8 @@ class ScratchWorktree:
         self._sparse_patterns = build_patterns(plan, others)
         self.is_new = not os.path.isdir(self.path)
         """Whether the scratch worktree has nothing left from earlier merges."""
+        self.is_confined = any(item.is_sandboxed for item in (plan, *others))
+        self.rights = Confinement(self.working_copy, plan.common, self._parent) if self.is_confined else CommandRights()
 
     @cached_property
     def command_environ(self) -> dict[str, str]:
@@ -103,8 +106,24 @@ class ScratchWorktree:
             self._context.raise_if_cancelled()
             # It holds no user data, so any damage is repaired by starting again.
             self.recreate()
+        self._separate_from_runs_with_other_rights()
         for name in set(os.listdir(f"{self._git_folder}/objects")) - {"info"}:  # of results that did not land
             delete_path(f"{self._git_folder}/objects/{name}")
+
+    def _separate_from_runs_with_other_rights(self) -> None:
+        """Delete the kept build folders whenever confined and unconfined runs take turns.
+
+        What a task has left there must not run with the user's rights. Nor may a task get the hard links that the
+        user's tools make into their caches.
+        """
+        mark = f"{self._parent}/was-confined"
+        if os.path.exists(mark) == self.is_confined:
+            return
+        self.delete_untracked_files(keep_generated=False)
+        if self.is_confined:
+            _write_file(mark, "")
+        else:
+            os.unlink(mark)
 
     def continue_with(self, plan: MergePlan) -> None:
         """Check out the commit that another plan builds on. Untracked files, such as the set-up's, stay."""

@@ -91,6 +91,8 @@ class Workbench:
         """Run the set-up on the files that the merge is predicted to produce, so that git hooks find their tools."""
         plan = scratch.plan
         self._set_up_tree = ""
+        if scratch.is_confined:  # the hooks have the user's rights, and the last check may have been of rejected work
+            scratch.delete_untracked_files(keep_generated=False)
         if not plan.settings.setup:
             scratch.add_ignored_files_and_submodules()
             return

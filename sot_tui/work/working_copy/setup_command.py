@@ -11,13 +11,14 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, ignored_files, project, worktrees
+from sot_tui.work.confinement.commands import choose_rights
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.shell.running import COMMANDS_VARIABLE
 from sot_tui.work.working_copy import approval, disposable, environment, isolation, shared_changes
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from sot_tui.work.confinement.commands import Runner
 
 PENDING_FILE = "sot-tui-not-set-up"
 """An empty file that exists in a worktree's git folder until its set-up has succeeded."""
@@ -42,9 +43,7 @@ def ask_for_approval(top: str) -> str:
     return approval.ask_in_terminal(git.find_common_git_folder(top), "set-up", lambda: read_pending_command(top)) or ""
 
 
-def run_setup(
-    top: str, command: str, run: Callable[[tuple[str, ...], dict[str, str]], int], *, asks_shell: bool = True
-) -> int:
+def run_setup(top: str, command: str, run: Runner, *, asks_shell: bool = True) -> int:
     """Run a worktree's set-up with `run(argv, environ)`, and return its exit code. Raises SotError or OSError."""
     copy = environment.find_working_copy(top)
     if copy is None:
@@ -59,7 +58,7 @@ def run_setup(
     _print(f"Setting up: {command}")
     main = git.find_repository(top).main.path
     with disposable.record_new_files(top), shared_changes.undoing_changes(main, top, _print):
-        code = run(*prepare_command(command, environ, top))
+        code = choose_rights(copy).run(*prepare_command(command, environ, top), run, is_setup=True)
     if not code:
         with suppress(FileNotFoundError):
             os.unlink(f"{copy.git_folder}/{PENDING_FILE}")

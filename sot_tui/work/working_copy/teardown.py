@@ -6,11 +6,16 @@ import os
 import time
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, project
+from sot_tui.work.confinement.commands import choose_rights
 from sot_tui.work.merges.context import OutputTail
 from sot_tui.work.shell.commands import prepare_command
 from sot_tui.work.working_copy import approval, disposable, environment, setup_command
 from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
+
+if TYPE_CHECKING:
+    from sot_tui.work.confinement.commands import CommandRights
 
 TIMEOUT_S = 300
 """A removal cannot be cancelled, and other merges wait for it."""
@@ -36,14 +41,14 @@ def tear_down_worktree(top: str, shown: str = "") -> bool:
     if not may_run(top, command, shown):
         raise RefusedError(_NOT_APPROVED)
     with disposable.record_new_files(top):
-        failure = run_teardown(top, command, copy.build_environment(os.environ))
+        failure = run_teardown(top, command, copy.build_environment(os.environ), choose_rights(copy))
     if failure and not setup_command.read_pending_command(top):  # otherwise there may be nothing to tear down
         raise RefusedError(f"its {failure}")
     return True
 
 
-def run_teardown(top: str, command: str, environ: dict[str, str]) -> str:
-    """Run a teardown command, and return how it failed, or ""."""
+def run_teardown(top: str, command: str, environ: dict[str, str], rights: CommandRights) -> str:
+    """Run a teardown command, and return how it failed, or "". It undoes the set-up, and so has the same rights."""
     tail = OutputTail()
     deadline = time.monotonic() + TIMEOUT_S
 
@@ -52,9 +57,11 @@ def run_teardown(top: str, command: str, environ: dict[str, str]) -> str:
         if time.monotonic() > deadline:
             raise TimeoutError
 
-    argv, environ = prepare_command(command, environ, top)
+    def run(argv: tuple[str, ...], variables: dict[str, str]) -> int:
+        return project.run_program(argv, top, variables, on_output, stop_children=True)
+
     try:
-        code = project.run_program(argv, top, environ, on_output, stop_children=True)
+        code = rights.run(*prepare_command(command, environ, top), run, is_setup=True)
     except TimeoutError:
         return f"teardown did not finish within {TIMEOUT_S} s"
     return ": ".join((f"teardown failed (exit {code})", *tail.get_last_lines()[-1:])) if code else ""

@@ -19,6 +19,12 @@ __all__ = ["subject"]
 pytestmark = pytest.mark.guard
 
 
+@pytest.fixture(autouse=True)
+def without_confinement(monkeypatch):
+    """The tests of the confinement try the real one."""
+    monkeypatch.setattr(proofs, "SystemConfinement", lambda _: SimpleNamespace(program="bwrap"))
+
+
 class Engine:
     """A daemon with one test terminal, which always lists the same questions."""
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.clock import is_within
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
 from sot_tui.fleet.lifecycle.status import get_task_status
-from sot_tui.fleet.planned.warnings import project as project_warnings
+from sot_tui.fleet.planned.warnings import agents as agent_warnings, project as project_warnings
 from sot_tui.fleet.roster import get_roster
 from sot_tui.work import git, project
 from sot_tui.work.branches import start_point
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from sot_tui.engine.checks.base_trial import BaseTrial
     from sot_tui.engine.client import PlanTasks
     from sot_tui.engine.commands import CommandContext
+    from sot_tui.engine.planned.agent_choice import AgentChoice
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.planned.warnings.values import PlanWarning
@@ -35,27 +37,43 @@ class BaseReport(NamedTuple):
     subject: object = None
     """As in `BaseTrial`."""
     is_on_trial: bool = False
+    holds_plan: bool = False
+    """The tasks must not be stored yet, because of `PlanTasks.awaits_base`."""
 
 
 class _Base(NamedTuple):
     start: start_point.BranchStartPoint
     repository: str
     subject: object
-    """As in `BaseTrial`. None if the project has no check that may run."""
+    """As in `BaseTrial`. None if the project has no command that may be tried."""
+    has_check: bool
+    is_confined: bool
 
 
-async def examine_base(context: CommandContext, request: PlanTasks, task: PlannedTask) -> BaseReport:
+async def examine_base(
+    context: CommandContext, request: PlanTasks, task: PlannedTask, choice: AgentChoice
+) -> BaseReport:
     """Report what is known now. The check is begun if the request asks for it or stores its tasks, and not awaited."""
     if not task.has_worktree:
         return BaseReport()
-    base = await context.in_thread(_read_base, task)
+    base = await context.in_thread(_read_base, task, is_confined=choice.mode == SANDBOX)
     trial = _find_or_start_trial(context, request, task, base) if base.subject else None
     name = base.start.name
     warnings = tuple(_list_lacking_work(context.core.fleet, base, context.home.clock.now()))
     if trial is None:
         return BaseReport(name, warnings, base.subject)
     if trial.result is None:
-        return BaseReport(f"{name}, whose check is running", warnings, base.subject, is_on_trial=True)
+        holds_plan = base.is_confined and request.awaits_base
+        trial.is_announced |= not (request.preview or holds_plan)
+        description = f"{name}, whose {'check' if base.has_check else 'set-up'} is running"
+        return BaseReport(description, warnings, base.subject, is_on_trial=True, holds_plan=holds_plan)
+    if trial.result.needs_users_rights:
+        refusal = agent_warnings.warn_of_base_that_needs_users_rights(
+            trial.result.message, trial.result.output, choice.mode_without_sandbox
+        )
+        return BaseReport(f"{name}, which does not pass in the sandbox", (refusal, *warnings), base.subject)
+    if trial.result.has_passed and not base.has_check:
+        return BaseReport(name, warnings, base.subject)
     if trial.result.has_no_tests:
         return BaseReport(f"{name}, whose check runs no tests", warnings, base.subject)
     if trial.result.has_passed:
@@ -64,15 +82,18 @@ async def examine_base(context: CommandContext, request: PlanTasks, task: Planne
     return BaseReport(f"{name}, which has not passed its check", (failure, *warnings), base.subject)
 
 
-def _read_base(task: PlannedTask) -> _Base:
+def _read_base(task: PlannedTask, *, is_confined: bool) -> _Base:
     start = start_point.choose_start_point(task.project, task.base, may_fetch=False)
     repository = git.find_common_git_folder(task.project)
     settings = project.read_project_settings(task.project)
-    if not settings.check or find_unapproved_command(repository, settings):
-        return _Base(start, repository, None)
+    base = _Base(start, repository, subject=None, has_check=bool(settings.check), is_confined=is_confined)
+    # A set-up alone is tried only where the confinement may break it.
+    has_command = settings.check or (is_confined and settings.setup)
+    if not has_command or find_unapproved_command(repository, settings):
+        return base
     # The local commit, since the trial's own fetch may move the one from which tasks start.
     commit = git.read_output_or_empty(task.project, "rev-parse", "-q", "--verify", git.to_full_ref_name(task.base))
-    return _Base(start, repository, (task.base, commit, settings.check_recipe))
+    return base._replace(subject=(task.base, commit, settings.check_recipe))
 
 
 def _find_or_start_trial(
@@ -80,14 +101,14 @@ def _find_or_start_trial(
 ) -> BaseTrial | None:
     trials = context.get(BaseTrials)
     trial = trials.latest.get(task.project)
-    if trial and not (trial.subject == base.subject and is_within(context.home.clock.now(), trial.began, FRESH_SECS)):
+    if trial and (trial.subject, trial.is_confined) != (base.subject, base.is_confined):
+        trial = None
+    if trial and trial.result and not is_within(context.home.clock.now(), trial.began, FRESH_SECS):
         trial = None
     is_running = trial is not None and trial.result is None
     is_stored_untried = trial is None and not request.preview
     if is_stored_untried or (request.try_base and not is_running):
-        trial = trials.start(task.project, context.origin.pid, task.base, base.subject)
-    if trial and not request.preview:
-        trial.is_announced = True
+        trial = trials.start(task.project, context.origin.pid, task.base, base.subject, is_confined=base.is_confined)
     return trial
 
 

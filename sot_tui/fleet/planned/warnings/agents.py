@@ -5,8 +5,11 @@ from __future__ import annotations
 import os
 
 from sot_tui.agents import catalog
+from sot_tui.base.program import shell_quote
 from sot_tui.fleet.planned.agents import name_agent
-from sot_tui.fleet.planned.warnings.values import PlanKeys, PlanWarning, Solution, WarningKind
+from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
+
+_WITHOUT_SANDBOX = "in which the set-up and the check have your rights"
 
 
 class _ModeKind(WarningKind):
@@ -28,16 +31,18 @@ class _ModeKind(WarningKind):
 
 
 class _BrokenSandboxKind(WarningKind):
-    def advise_in_dashboard(self, warning: PlanWarning, agent: str, keys: PlanKeys) -> str:
-        del warning, agent
-        return f"Press {keys.fix} to try again, or {keys.mode} for another mode"
+    def advise_in_dashboard(self, warning: PlanWarning, agent: str, fix_key: str) -> str:
+        del agent
+        return f"{warning.remedy}, or press {fix_key} for the mode {warning.mode}, {_WITHOUT_SANDBOX}"
+
+    def advise_in_shell(self, warning: PlanWarning, agent: str, *, will_ask: bool) -> str:
+        del agent, will_ask
+        return f"{warning.remedy}, or plan with --mode {shell_quote(warning.mode)}, {_WITHOUT_SANDBOX}"
 
 
 TRUST = WarningKind("trust", Solution.ANSWER_QUESTION, overrides_remedy=True)
 MODE = _ModeKind("mode", Solution.USE_SANDBOX, "To use its sandbox, in which it never asks: --mode sandbox")
-BROKEN_SANDBOX = _BrokenSandboxKind(
-    "sandbox", Solution.TRY_SANDBOX_AGAIN, "Fix that, or plan with --mode usual", overrides_remedy=True
-)
+BROKEN_SANDBOX = _BrokenSandboxKind("sandbox", Solution.LEAVE_SANDBOX, overrides_remedy=True)
 ISSUE = WarningKind("issue", Solution.READ_ISSUE, "Copy its text into the list, or press s in the dashboard's plan")
 DOWNLOAD = WarningKind("download")
 KINDS = (TRUST, MODE, BROKEN_SANDBOX, ISSUE, DOWNLOAD)
@@ -66,9 +71,18 @@ def warn_of_incomplete_definition(name: str, limit: str) -> PlanWarning:
     return PlanWarning(MODE.topic, f"{name} {limit}", "Add that to its file")
 
 
-def warn_of_broken_sandbox(name: str, error: str) -> PlanWarning:
+def warn_of_broken_sandbox(name: str, error: str, other_mode: str) -> PlanWarning:
     problem = f"{name}'s sandbox does not work here: {error.rstrip('.')}"
-    return PlanWarning(BROKEN_SANDBOX.topic, problem, "Fix that, or choose another mode")
+    return PlanWarning(BROKEN_SANDBOX.topic, problem, "Fix that", mode=other_mode)
+
+
+def warn_of_missing_confinement(error: str, other_mode: str) -> PlanWarning:
+    return PlanWarning(BROKEN_SANDBOX.topic, error.rstrip("."), "Fix that", mode=other_mode)
+
+
+def warn_of_base_that_needs_users_rights(message: str, output: tuple[str, ...], other_mode: str) -> PlanWarning:
+    remedy = "Let the set-up make all downloads, and the tests use no service or folder of yours"
+    return PlanWarning(BROKEN_SANDBOX.topic, message.rstrip("."), remedy, output=output, mode=other_mode)
 
 
 def warn_of_unreadable_issue(number: int) -> PlanWarning:

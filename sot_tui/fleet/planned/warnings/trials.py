@@ -6,7 +6,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.agents import name_agent
-from sot_tui.fleet.planned.warnings.values import PlanKeys, PlanWarning, Solution, WarningKind
+from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
 
 if TYPE_CHECKING:
     from sot_tui.fleet.planned.values import PlannedTask
@@ -21,8 +21,8 @@ class _TrialKind(WarningKind):
         del agent
         return Solution.TRY_AGENT_AGAIN if warning.remedy else Solution.TRY_AGENT
 
-    def advise_in_dashboard(self, warning: PlanWarning, agent: str, keys: PlanKeys) -> str:
-        press = super().advise_in_dashboard(warning, agent, keys)
+    def advise_in_dashboard(self, warning: PlanWarning, agent: str, fix_key: str) -> str:
+        press = super().advise_in_dashboard(warning, agent, fix_key)
         return f"{warning.remedy}. {press}" if warning.remedy else press
 
     def advise_in_shell(self, warning: PlanWarning, agent: str, *, will_ask: bool) -> str:

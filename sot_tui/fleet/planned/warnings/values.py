@@ -25,6 +25,8 @@ class PlanWarning(NamedTuple):
     """The number of the issue that it is about."""
     branch: str = ""
     """The branch that it is about."""
+    mode: str = ""
+    """The permission mode that would avoid it."""
 
 
 class Solution(Enum):
@@ -42,19 +44,12 @@ class Solution(Enum):
     CHANGE_MODE = "change the mode"
     TRY_AGENT = "try it, which costs one short turn"
     TRY_AGENT_AGAIN = "try again"
-    TRY_SANDBOX_AGAIN = "try the sandbox again"
+    LEAVE_SANDBOX = "leave the sandbox"
     SET_UP_PROJECT = "set up the project"
     REVIEW_COMMANDS = "look at its commands and check again"
     USE_OWN_SETTINGS = "use yours there"
     SEND_SECRETS = "send it"
     KEEP_SERVERS_COMMITS = "keep them on another branch there"
-
-
-class PlanKeys(NamedTuple):
-    """The labels of the keys that a dashboard's advice can name."""
-
-    fix: str
-    mode: str
 
 
 class WarningKind:
@@ -81,9 +76,9 @@ class WarningKind:
         del agent
         return self._solution if self._advises(warning) else None
 
-    def advise_in_dashboard(self, warning: PlanWarning, agent: str, keys: PlanKeys) -> str:
+    def advise_in_dashboard(self, warning: PlanWarning, agent: str, fix_key: str) -> str:
         if solution := self.find_solution(warning, agent):
-            return f"Press {keys.fix} to {solution.value}"
+            return f"Press {fix_key} to {solution.value}"
         return warning.remedy or "Check its own settings"
 
     def advise_in_shell(self, warning: PlanWarning, agent: str, *, will_ask: bool) -> str:

@@ -20,7 +20,7 @@ from sot_tui.verbs.shared.planned import places
 from sot_tui.verbs.shared.planned.connection import PlanConnection
 from sot_tui.verbs.shared.planned.plan_text import print_plan
 from sot_tui.verbs.shared.planned.project_question import settle_project
-from sot_tui.verbs.shared.planned.question import confirm_plan
+from sot_tui.verbs.shared.planned.question import confirm_plan, store_plan
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -78,7 +78,7 @@ def plan_tasks(
             if not confirm_plan(connection, fields, plan, machine_name):
                 raise NotAgreedError("nothing was planned")
             connection.renew()
-        planned = connection.plan(fields, id=os.urandom(12).hex()).tasks
+        planned = store_plan(connection, fields, machine_name, may_ask=may_ask).tasks
     _print_confirmation(planned, len(plan.tasks), machine_name)
     return ExitCode.OK
 

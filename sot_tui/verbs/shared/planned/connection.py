@@ -41,6 +41,7 @@ class Plan(NamedTuple):
     agents: tuple[TaskAgent, ...] = ()
     base: str | None = None
     running_trials: int = 0
+    is_waiting: bool = False
 
 
 class PlanConnection:

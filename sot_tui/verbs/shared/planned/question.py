@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import select
+import time
 
 from sot_tui.base import user_input
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.warnings.trials import TRIAL
+from sot_tui.verbs.shared.console import print_stderr
 from sot_tui.verbs.shared.planned.plan_text import print_news
 
 if TYPE_CHECKING:
@@ -40,6 +42,31 @@ def confirm_plan(connection: PlanConnection, fields: Mapping[str, object], shown
                 plan = connection.plan(fields, preview=True, try_agent=agent)
         else:
             return bool(user_input.parse_bool(answer))
+
+
+def store_plan(connection: PlanConnection, fields: Mapping[str, object], machine: str, *, may_ask: bool) -> Plan:
+    """Store the plan. One for the sandbox first waits for the trial of its base, unless the user presses Enter."""
+    fields = {**fields, "id": os.urandom(12).hex()}
+    plan = connection.plan(fields, awaits_base=True)
+    if plan.is_waiting:
+        way_out = " Press Enter to start without its result." if may_ask else ""
+        print_stderr(f"Trying the base in the sandbox first.{way_out}")
+    while plan.is_waiting:
+        waiting = plan
+        has_patience = True
+        if may_ask:
+            has_patience = _wait_for_answer(connection, waiting) is None
+        else:
+            _wait_for_trial(connection, waiting)
+        connection.renew()
+        print_news(waiting, connection.plan(fields, preview=True), machine)
+        plan = connection.plan(fields, awaits_base=has_patience)
+    return plan
+
+
+def _wait_for_trial(connection: PlanConnection, plan: Plan) -> None:
+    while not connection.has_trial_ended(plan):
+        time.sleep(_POLL_SECS)
 
 
 def _wait_for_answer(connection: PlanConnection, plan: Plan) -> str | None:
