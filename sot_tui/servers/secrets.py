@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import os
 
-from sot_tui.agents import claude, codex
+from sot_tui.agents import catalog
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -62,7 +62,7 @@ def _list_denied_only_here(project: str, names: list[str]) -> set[str]:
     if not denied_names:
         return set()
     with TemporaryDirectory() as folder:
-        for settings in (*claude.TABLE.project_settings, *codex.TABLE.project_settings):
+        for settings in (name for table in catalog.BUILT_IN.values() for name in table.project_settings):
             os.makedirs(os.path.dirname(f"{folder}/{settings}"), exist_ok=True)
             with open(f"{folder}/{settings}", "wb") as file:
                 file.write(git.run(project, "show", f"HEAD:{settings}").out)

@@ -31,7 +31,8 @@ from sot_tui.agents.talk.row_briefing import (
 from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.comm import names
-from sot_tui.engine.terminals import deny_rules, sandboxing
+from sot_tui.engine.terminals import sandboxing
+from sot_tui.engine.terminals.environment import deny_rules
 from sot_tui.engine.terminals.environment.agent_environment import (
     EngineLocations,
     build_environment,
