@@ -91,7 +91,7 @@ def test_failed_test_is_named_once(line, name):
 def test_every_way_to_weaken_the_check_is_named_and_undone_for_the_bases_tests(tmp_path, context, monkeypatch):
     def run_tests(_plan, _tree, swapped):
         undone.append(git(top, "diff", "--name-only", "HEAD", swapped).split())
-        return SimpleNamespace(failure=failures.pop(), lines=["FAILED test_a.py::test_\x1b"])
+        return SimpleNamespace(failure=failures.pop(), lines=["FAILED test_a.py::test_\x1b"], has_no_tests=False)
 
     names = ("package.json", "pytest.ini", "test_a.py", "test_b.py", "verify", "Cargo.toml", "test_c.py")
     before = dict.fromkeys(names, "import a, b\n")

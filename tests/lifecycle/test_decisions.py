@@ -215,6 +215,13 @@ async def test_task_keeps_its_id_and_its_acceptance_when_an_undo_gives_it_a_new_
     assert (task.agent.task_id, task.phase) == ("task:tax", Phase.ACCEPTED)
 
 
+async def test_task_that_changed_its_tests_counts_as_passed_once_it_is_accepted(task):
+    await task.show(check={"changed_tests": ("test_tax.py",)})
+    assert list_passed_tasks(task.core.fleet, REPOSITORY, task.engine.clock.now()) == []
+    await task.accept()
+    assert list_passed_tasks(task.core.fleet, REPOSITORY, task.engine.clock.now()) == [task.agent]
+
+
 async def test_rejected_task_needs_nobody_holds_its_follower_and_can_be_reopened(task):
     await task.engine.core.handle(RejectTask(AGENT))
     fleet = task.core.fleet

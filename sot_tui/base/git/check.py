@@ -133,6 +133,8 @@ class WorkDoubts(NamedTuple):
     """Names the git operation that is under way in a worktree, or the conflict markers that one has left."""
     unlanded_senders: tuple[str, ...] = ()
     """After a failure: the names of the agents that have written to this one, and whose work the check lacked."""
+    weakened_files: tuple[str, ...] = ()
+    """The first few of the check's scripts and settings from which the work has taken something away."""
 
 
 @json_keys(
@@ -219,9 +221,10 @@ class WorkCheck(NamedTuple):
 
     @property
     def has_doubtful_tests(self) -> bool:
-        """Whether the work changes tests, and the base's tests have not been seen to pass on it."""
+        """Whether the work has passed a changed check that is weaker, or whose original it is not known to pass."""
         base = self.evidence.base_tests
-        return bool(self.changed_tests) and (base is None or bool(base.failure))
+        passes_original = base is not None and not base.failure
+        return bool(self.changed_tests) and (bool(self.doubts.weakened_files) or not passes_original)
 
     @property
     def is_final(self) -> bool:

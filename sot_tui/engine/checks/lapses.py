@@ -72,7 +72,8 @@ def _compare_inputs(record: CheckRecord) -> CheckRecord:
         has_same_commit_and_commands = current.own_commit_and_commands == before.own_commit_and_commands
         is_same_work = has_same_commit_and_commands and current.files == before.files
         # Every landing moves the base of all the other tasks, and each of them is checked when it lands.
-        has_result = record.check.state in {CheckState.PASSED, CheckState.FAILED} or record.check.doubts.is_untouched
+        has_run = record.check.state in {CheckState.PASSED, CheckState.FAILED} or record.check.evidence.has_no_tests
+        has_result = has_run or record.check.doubts.is_untouched
         may_be_repaired = bool(record.check.doubts.unlanded_senders)  # the landing may have brought what it lacked
         if is_same_work and has_result and not may_be_repaired:
             return record._replace(is_base_unread=True)

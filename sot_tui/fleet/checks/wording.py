@@ -88,7 +88,7 @@ def _describe_changed_tests(check: WorkCheck, *, is_held: bool) -> tuple[str, st
     files = f"Changed {', '.join(check.changed_tests)}"
     if is_held and set(check.changed_tests) <= set(check.doubts.lost_tests):
         files = ""  # the hold names them
-    if base is None:
+    if not (base and base.failure):
         return "tests changed", files
     count = pluralize(base.total, "test") if base.total else "tests"
     return (

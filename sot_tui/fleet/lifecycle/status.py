@@ -21,12 +21,14 @@ from sot_tui.fleet.values.states import State
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.phases import TaskStatus
     from sot_tui.fleet.values.fleet import Fleet
 
 QUIET_SECS = 15.0
 """How long a list must have stood still before its waits are dead ends. It bridges the gap between two steps."""
+_DECIDED = frozenset({Phase.ACCEPTED, Phase.LANDING, Phase.LANDED, Phase.REJECTED})
 _FINAL_STOPS = frozenset({Cause.STOPPED_BY_USER, Cause.TIME_LIMIT})
 
 
@@ -55,16 +57,50 @@ def is_phase_unknown(fleet: Fleet, agent: AgentView) -> bool:
 
 
 def list_passed_tasks(fleet: Fleet, repository: str, now: float) -> list[AgentView]:
-    """List the finished tasks that passed their check in the repository with that git folder, in merge order."""
-    passed = {}
-    for agent in get_roster(fleet):
-        check = get_current_check(agent, now)
-        if check and check.state is CheckState.PASSED and check.base and check.repository == repository:
+    """List the tasks that may land unread, since they passed their check, in merge order.
+
+    `repository` is the project's git folder.
+    """
+    weakened = find_weakened_tasks(fleet, repository, now)
+    passed = []
+    for agent, check in _list_checked_tasks(fleet, repository, now):
+        if check.state is CheckState.PASSED and agent not in weakened:
             status = decide_agent_phase(fleet, agent, now)
             # The landing refuses a follower of rejected work by name, so that no script takes it for landed.
             if status.is_sound or status.cause is Cause.FOLLOWS_REJECTED:
-                passed[agent] = check.merge_order
-    return sorted(passed, key=passed.__getitem__)
+                passed.append(agent)
+    return passed
+
+
+def find_weakened_tasks(fleet: Fleet, repository: str, now: float) -> dict[AgentView, str]:
+    """Return the tasks that have weakened their check or build on one that has, each with the reason.
+
+    An expectation that was changed on purpose looks like one that was bent to pass. So it counts too, until the user
+    has accepted the task.
+    """
+    reasons = {}
+    branches = set[str]()
+    for agent, check in _list_checked_tasks(fleet, repository, now):
+        changed = check.changed_tests if check.has_doubtful_tests else check.doubts.weakened_files
+        files = ", ".join(check.doubts.lost_tests or changed)
+        if check.base in branches:
+            reasons[agent] = f"it builds on {check.base}, which is left out"
+        elif files and decide_agent_phase(fleet, agent, now).phase not in _DECIDED:
+            reasons[agent] = f"it has changed its own check in {files}, so read and accept it first"
+        else:
+            continue
+        branches.add(check.branch)
+    return reasons
+
+
+def _list_checked_tasks(fleet: Fleet, repository: str, now: float) -> list[tuple[AgentView, WorkCheck]]:
+    """List a repository's tasks with their current checks. A follower comes after the task that it builds on."""
+    tasks = []
+    for agent in get_roster(fleet):
+        check = get_current_check(agent, now)
+        if check and check.base and check.repository == repository:
+            tasks.append((agent, check))
+    return sorted(tasks, key=lambda task: task[1].merge_order)
 
 
 def decide_agent_phase(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus:

@@ -21,7 +21,7 @@ from sot_tui.engine.client import (
     QueueMerges,
     ReadMergeOutput,
 )
-from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from sot_tui.fleet.lifecycle.status import find_weakened_tasks, list_passed_tasks
 from sot_tui.fleet.merges import MergeState, find_unresolved_merge
 from sot_tui.screens.actions import KeyContext, UserAction, key_label_for
 from sot_tui.screens.base_screen import OPENING
@@ -140,12 +140,17 @@ class LandingDialog(YesNoDialog[bool]):
 
     def _list_others_that_passed(self) -> list[str]:
         """Return the ids of the project's other tasks that passed their check and are not queued or in a request."""
-        fleet = self.machine_state.fleet
-        first = self.machine_state.find_agent_list_entry(self._agents[0])
-        repository = first.agent.check.repository if first and first.agent.check else ""
-        passed = list_passed_tasks(fleet, repository, self.machine_state.now())
+        passed = list_passed_tasks(self.machine_state.fleet, self._find_repository(), self.machine_state.now())
         unsent = [agent.id for agent in passed if not agent.pull_request.part]
         return [agent_id for agent_id in unsent if self._can_add(agent_id)]
+
+    def _list_others_with_weakened_checks(self) -> list[str]:
+        weakened = find_weakened_tasks(self.machine_state.fleet, self._find_repository(), self.machine_state.now())
+        return [agent.id for agent in weakened if self._can_add(agent.id)]
+
+    def _find_repository(self) -> str:
+        first = self.machine_state.find_agent_list_entry(self._agents[0])
+        return first.agent.check.repository if first and first.agent.check else ""
 
     def _can_add(self, agent_id: str) -> bool:
         """Return whether a task is neither in this dialog nor in the merge queue yet."""

@@ -27,10 +27,12 @@ class OtherMarkedAgents(NamedTuple):
     """The agents of each dialog that follows. There is one dialog for each machine."""
     already_queued: Sequence[AgentListEntry] = ()
 
-    def render(self, width: int, *, will_continue: bool, passed: Sequence[AgentListEntry]) -> Content:
+    def render(
+        self, width: int, *, will_continue: bool, passed: Sequence[AgentListEntry], weakened: Sequence[AgentListEntry]
+    ) -> Content:
         """Render the lines that name these agents, and the others that have `passed` their check.
 
-        `will_continue` says whether confirming opens the next dialog.
+        `will_continue` says whether confirming opens the next dialog. `weakened` are left out of `passed`.
         """
         later = "; then ".join(
             f"{_name_or_count_agents(agents)} on {agents[0].machine or 'this machine'}" for agents in self.later_dialogs
@@ -41,7 +43,10 @@ class OtherMarkedAgents(NamedTuple):
             if len(passed) <= _MAX_NAMES:
                 titles = f" ({', '.join(quote_title(line.title) for line in passed)})"
             key = key_label_for("mark", KeyContext.MERGE)
-            notes.append(("Passed", f"{len(passed)} more{titles}; {key} lands them too"))
+            offer = f"{len(passed)} more{titles}; {key} lands them too"
+            if weakened:
+                offer += f". Left out, since their check was changed: {_name_or_count_agents(weakened)}"
+            notes.append(("Passed", offer))
         if later and will_continue:
             notes.append(("Next", f"Once you confirm, the plan for {later}"))
         elif later:

@@ -352,7 +352,10 @@ class MergeDialog(LandingDialog):
         may_queue_merges = bool(self._busy_text) or can_confirm
         will_continue = may_queue_merges and not proposal.hands_over
         passed = [] if self._running_batch else self._find_entries(self._list_others_that_passed())
-        return self._other_marked.render(self._text_width, will_continue=will_continue, passed=passed)
+        weakened = self._find_entries(self._list_others_with_weakened_checks())
+        return self._other_marked.render(
+            self._text_width, will_continue=will_continue, passed=passed, weakened=weakened
+        )
 
     def _show_buttons(self) -> None:
         """Label each button with what it would do now, and hide those whose action is refused."""

@@ -235,7 +235,7 @@ class _MergeCommand:
         passed: list[AgentView] = []
         accepted: list[AgentView] = []
         if self._args.has_option(*SELECTING_OPTIONS):
-            passed, accepted = ProjectTasks(self._home, self._fleet, self._args).select()
+            passed, accepted = ProjectTasks(self._home, self._fleet, self._args).select(named)
         agents = {agent_lookup.require_local_agent_folder(agent): agent for agent in (*named, *accepted, *passed)}
         if self._args.has_option("--commit", "--commit-message"):
             self._committing = {agent.id for agent in agents.values()}

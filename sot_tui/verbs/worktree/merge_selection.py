@@ -9,10 +9,10 @@ from sot_tui.base.git.task_records import Outcome
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity
-from sot_tui.fleet import overview
+from sot_tui.fleet import labels, overview
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.lifecycle.phases import Phase
-from sot_tui.fleet.lifecycle.status import list_passed_tasks
+from sot_tui.fleet.lifecycle.status import find_weakened_tasks, list_passed_tasks
 from sot_tui.fleet.moved_projects import describe_move
 from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
 from sot_tui.fleet.roster import get_roster
@@ -25,6 +25,8 @@ from sot_tui.work import git
 from sot_tui.work.outcomes import way_back
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from sot_tui.base.options import ParsedArgs
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
@@ -44,10 +46,10 @@ class ProjectTasks:
         self._common = git.find_common_git_folder(identity.get_working_folder())
         self._now = home.clock.now()
 
-    def select(self) -> tuple[list[AgentView], list[AgentView]]:
+    def select(self, named: Collection[AgentView]) -> tuple[list[AgentView], list[AgentView]]:
         """Return the passed tasks and the accepted ones, if asked for. Raises RefusedError if there are none."""
         wants_passed = self._args.has_option("--passed")
-        passed = self._list_passed() if wants_passed else []
+        passed = self._list_passed(named) if wants_passed else []
         accepted = self._list_accepted() if self._args.has_option("--accepted") else []
         self._warn_of_lost_folders()
         option = "--passed" if wants_passed else "--accepted"
@@ -60,12 +62,15 @@ class ProjectTasks:
             raise RefusedError("No work on this machine is known to be ready to land")
         raise RefusedError(self._explain_why_there_are_none())
 
-    def _list_passed(self) -> list[AgentView]:
+    def _list_passed(self, named: Collection[AgentView]) -> list[AgentView]:
         checks = filter(None, (get_current_check(agent, self._now) for agent in get_roster(self._fleet).listed))
         unfinished = [check for check in checks if check.repository == self._common and not check.is_final]
         if unfinished:
             noun = "tasks" if len(unfinished) > 1 else "task"
             _report_left_out(f"{len(unfinished)} {noun} whose check has not ended; run this again when it has")
+        for agent, reason in find_weakened_tasks(self._fleet, self._common, self._now).items():
+            if agent not in named:
+                _report_left_out(f"{labels.display_name(self._fleet, agent)}: {reason}")
         return list_passed_tasks(self._fleet, self._common, self._now)
 
     def _list_accepted(self) -> list[AgentView]:

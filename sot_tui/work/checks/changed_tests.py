@@ -51,7 +51,7 @@ _OPTION = r"-[eux]*o \w+|-[WX] ?\w\S*|-[elsuvwxBEIO]+|--(?:frozen|locked|no-[\w-
 """Interpreter options that still run the file. After `bash -n` or `node --test` the file is no script of the check."""
 _SCRIPT = re.compile(rf"""(?:{_COMMAND_START}|{_STARTER})[ \t]*+(?:(?:{_VARIABLE}|{_OPTION}) +)*['"]?(?=([\w./-]+))""")
 """Captures each file that a command line may run, such as ci/test.sh in `make && CI=1 bash -e ci/test.sh`."""
-_TEST_SETTING = re.compile(
+TEST_SETTING = re.compile(
     r'"(?:(?:pre)?test|check|lint)[^"]*" *:|"(?:jest|mocha|ava)" *: *\{|addopts|testpaths|tool[.:]pytest|norecursedirs'
     r"|python_(?:files|functions|classes)|testPathIgnore|testMatch|skipTests|\b(?:auto)?tests? *= *false"
 )
@@ -63,7 +63,7 @@ def is_test_path(name: str) -> bool:
 
 
 def is_runner_setting(name: str) -> bool:
-    return bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name))) or _is_manifest(name)
+    return bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name))) or is_manifest(name)
 
 
 class CheckFiles:
@@ -79,7 +79,7 @@ class CheckFiles:
         return name in self._scripts or bool(_RUNNER_SETTINGS.fullmatch(os.path.basename(name)))
 
     def __contains__(self, name: str) -> bool:
-        return self.is_setting(name) or _is_manifest(name) or is_test_path(name)
+        return self.is_setting(name) or is_manifest(name) or is_test_path(name)
 
     def list_changed(self, top: str, base: str, tree: str) -> list[str]:
         """List the existing tests that were changed or deleted, and the settings that differ in any way."""
@@ -88,12 +88,12 @@ class CheckFiles:
     def _is_changed(self, top: str, change: ChangedPath) -> bool:
         if self.is_setting(change.name):
             return True
-        if _is_manifest(change.name):
+        if is_manifest(change.name):
             return _changes_test_setting(top, change)
         return is_test_path(change.name) and change.old_mode != ABSENT_MODE
 
 
-def _is_manifest(name: str) -> bool:
+def is_manifest(name: str) -> bool:
     return os.path.basename(name) in _MANIFESTS
 
 
@@ -108,7 +108,7 @@ def _changes_test_setting(top: str, manifest: ChangedPath) -> bool:
     for hunk in edit.hunks:
         removed = {line.strip().rstrip(",") for line in edit.old[hunk.old_start : hunk.old_end]}
         added = {line.strip().rstrip(",") for line in edit.new[hunk.start : hunk.end]}
-        if any(map(_TEST_SETTING.search, removed ^ added)):
+        if any(map(TEST_SETTING.search, removed ^ added)):
             return True
     return False
 
@@ -130,7 +130,7 @@ def run_base_tests(context: MergeContext, plan: MergePlan) -> BaseTestResult:
     for change in list_changed_paths(top, base, tree):
         if change.name not in files or change.old_mode == SUBMODULE_MODE:
             continue
-        if _is_manifest(change.name) and change.name not in changed:
+        if is_manifest(change.name) and change.name not in changed:
             continue  # its test settings are the same, and the work may need its new dependencies
         if change.old_mode == ABSENT_MODE:
             originals[change.name] = _DELETE_FILE

@@ -16,11 +16,12 @@ from sot_tui.work import changes, checkout, git, project
 from sot_tui.work.branches import landed, stacked
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.checks import inputs, untested
-from sot_tui.work.checks.changed_tests import find_changed_tests, run_base_tests
+from sot_tui.work.checks.changed_tests import MAX_NAMES, find_changed_tests, run_base_tests
 from sot_tui.work.checks.lost_tests import find_lost_tests
 from sot_tui.work.checks.output import SUMMARY_CHARS, pick_failure_line
 from sot_tui.work.checks.stray_files import list_main_checkout_changes
 from sot_tui.work.checks.values import CheckInputs, CheckReport
+from sot_tui.work.checks.weakening import find_weakened_files
 from sot_tui.work.conflict_forecast import MAX_LISTED_PATHS
 from sot_tui.work.merges import locking, passed_trees, planning, prompts, uncommitted, wording, workbench
 from sot_tui.work.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
@@ -151,7 +152,7 @@ class TurnCheck:
         return changes.read_git_snapshot(self._folder).to_git_status_summary().is_merged
 
     def _find_doubts(self, plan: MergePlan | None, task_period: tuple[float, float] | None) -> WorkDoubts:
-        """Return what git shows against the work: no changes at all, edits in the main checkout, or lost tests."""
+        """Return what git shows against the work: no changes at all, edits in the main checkout, or a weaker check."""
         check = self._check
         earlier = self._earlier
         doubts = check.doubts
@@ -164,6 +165,9 @@ class TurnCheck:
         if plan.defects.files_with_markers:
             names = join_names_with_limit(plan.defects.files_with_markers, 3)
             doubts = doubts._replace(unfinished_merge=f"conflict markers in {names}")
+        if plan.settings.check:
+            weakened = find_weakened_files(plan.source.path, plan.settings.check, plan.commits.start, plan.result.tree)
+            doubts = doubts._replace(weakened_files=weakened)
         lost = find_lost_tests(plan.source.path, plan.commits.start, plan.result.tree)
         # A test that the agent added, saw fail and then deleted does not show against the base.
         if not lost and earlier.failed_tree and earlier.failed_base == plan.commits.start:
@@ -213,6 +217,7 @@ class TurnCheck:
             evidence = evidence._replace(base_tests=run_base_tests(self._context, plan))
         if not is_known:
             passed_trees.record_pass(plan, tree)
+        changed = tuple(sorted({*changed, *self._check.doubts.weakened_files})[:MAX_NAMES])
         self._check = self._check._replace(changed_tests=changed)
         self._details = self._details._replace(changed_tests=changed, evidence=evidence, failed_tree="", failed_base="")
         return self._report(CheckState.PASSED, "The same files passed before" if is_known else "")

@@ -28,15 +28,20 @@ class ProjectFolder(NamedTuple):
     path: str
     files: frozenset[str]
     """The tracked files, relative to `path`."""
+    checkout: str | None = None
+    """Set if the files are those of a git tree. `path` is then in git's notation, such as `main:./frontend`."""
 
     def enter(self, part: str) -> ProjectFolder:
         if not part:
             return self
         files = frozenset(name.removeprefix(f"{part}/") for name in self.files if name.startswith(f"{part}/"))
-        return ProjectFolder(f"{self.path}/{part}", files)
+        return self._replace(path=f"{self.path}/{part}", files=files)
 
     def read(self, name: str) -> str:
         """Return a tracked file's text. Return "" if it is not tracked or cannot be read."""
+        if self.checkout and name in self.files:
+            blob = git.run(self.checkout, "cat-file", "blob", f"{self.path}/{name}").out
+            return decode_text(blob[:_MAX_MANIFEST_BYTES])
         try:
             if name in self.files and os.path.isfile(f"{self.path}/{name}"):
                 with open(f"{self.path}/{name}", "rb") as file:
@@ -76,6 +81,12 @@ class ProjectFolder(NamedTuple):
 def read_project_folder(top: str) -> ProjectFolder:
     """List a checkout's tracked files. Raises RefusedError if git fails."""
     return ProjectFolder(top, frozenset(git.read_nul_separated_output(top, "ls-files", "-z")))
+
+
+def read_project_tree(top: str, tree: str) -> ProjectFolder:
+    """List the files of a tree or a commit. Raises RefusedError if git fails."""
+    files = git.read_nul_separated_output(top, "ls-tree", "-r", "-z", "--name-only", tree)
+    return ProjectFolder(f"{tree}:.", frozenset(files), checkout=top)
 
 
 def _parse_ini(text: str) -> Any:

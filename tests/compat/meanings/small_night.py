@@ -128,7 +128,8 @@ class _SmallNight:
     def land(self):
         self._call("landing", "merge @shop/fails --yes")
         # Without a squash, the number of commits would depend on the order in which the tasks finished.
-        self._call("landing", "merge --passed --squash --yes")
+        # `--passed` alone leaves out the task that has changed a test.
+        self._call("landing", "merge @shop/rewrites --passed --squash --yes")
         until(self._has_base_moved, "the daemon sees that main has moved")
         self._wait_for_rest(("fails", "asks", "idles"))
         self._list("landing")

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.guard
         ({"turn_end": TurnEnd(has_question=True)}, False, True),
         ({"turn_end": TurnEnd(hanging_command="make")}, False, True),
         ({"doubts": WorkDoubts(lost_tests=("test_tax.py",))}, False, True),
-        ({"changed_tests": ("test_tax.py",)}, True, True),
+        ({"changed_tests": ("test_tax.py",)}, False, True),
         ({"changed_tests": ("test_tax.py",), "evidence": PassEvidence(base_tests=BaseTestResult())}, True, False),
         ({"evidence": PassEvidence(first_failure="test_tax")}, True, True),
         ({"state": CheckState.FAILED}, False, True),
