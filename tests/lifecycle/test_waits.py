@@ -183,7 +183,25 @@ def test_explain_and_the_json_give_the_phase_and_its_reason():
     assert lines["phase"] == f"needs you, because {reason}. Next: prompt it to go on, or reject it"
 
 
-NOTHING = {"state": CheckState.NO_CHANGES, "doubts": WorkDoubts(is_untouched=True)}
+NOTHING = {
+    "state": CheckState.NO_CHANGES,
+    "doubts": WorkDoubts(is_untouched=True),
+    "turn_end": TurnEnd(answer_end="SITREP: It is rounded already."),
+}
+UNREPORTED = NOTHING | {"turn_end": TurnEnd(answer_end="I was not allowed to run it.")}
+
+
+def test_planned_task_without_a_change_or_a_report_needs_the_user_and_holds_its_follower():
+    fleet = make_night(check=UNREPORTED)
+    agent, status = read(fleet)
+    assert status.reason == "it changed nothing and gave no report: I was not allowed to run it."
+    assert get_reason_agent_needs_user(fleet, agent, NOW)
+    assert judge_follower(fleet, FOLLOWS, agent, NOW).obstacle == "tax changed nothing and gave no report"
+
+
+def test_agent_that_was_started_by_hand_owes_no_report():
+    _, status = read(make_night(check=UNREPORTED, started_tasks={}))
+    assert status.phase is Phase.TO_REVIEW
 
 
 def test_task_that_changed_nothing_is_a_result_and_its_follower_starts_from_the_base():

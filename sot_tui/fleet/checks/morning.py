@@ -61,6 +61,7 @@ _BY_CAUSE = {
     Cause.QUESTION: TaskOutcome.ASKS,
     Cause.LOST_TESTS: TaskOutcome.UNFINISHED,
     Cause.HANGING_COMMAND: TaskOutcome.UNFINISHED,
+    Cause.NO_REPORT: TaskOutcome.UNFINISHED,
     Cause.DEAD_END: TaskOutcome.UNFINISHED,
     Cause.PAUSED_PROMPTS: TaskOutcome.UNFINISHED,
 }

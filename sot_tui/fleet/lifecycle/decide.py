@@ -56,6 +56,8 @@ class TaskFacts(NamedTuple):
 
     question: str | None = None
     """The question with which its answer ends."""
+    lacks_report: bool = False
+    """It was told to end its answer with a report, and has not."""
     hanging_command: str = ""
     has_paused_prompts: bool = False
     check: WorkCheck | None = None
@@ -99,6 +101,7 @@ _STEPS = {
     Cause.BASE_FAILS: Step.REVIEW,
     Cause.LOST_TESTS: Step.REVIEW,
     Cause.HANGING_COMMAND: Step.REVIEW,
+    Cause.NO_REPORT: Step.REVIEW,
 }
 """What the user does about each need. For any other, they prompt the agent to go on."""
 _ON_ITS_WAY = frozenset({Cause.PULL_REQUEST, Cause.OFFERED})
@@ -269,6 +272,8 @@ def _find_problem(facts: TaskFacts) -> Finding | None:
         problems.append(Finding(Cause.LOST_TESTS, ", ".join(check.doubts.lost_tests), answered_at))
     if facts.has_paused_prompts:
         problems.append(Finding(Cause.PAUSED_PROMPTS, since=facts.turn_at))
+    if check and check.doubts.is_untouched and facts.lacks_report:  # nothing shows that it has done its task
+        problems.append(Finding(Cause.NO_REPORT, check.turn_end.answer_end, answered_at))
     # The problems are in order of importance.
     return next((problem for problem in problems if not _is_settled(facts, problem.cause)), None)
 

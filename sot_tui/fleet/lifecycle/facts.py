@@ -10,7 +10,7 @@ from sot_tui.base.git.check import CheckState
 from sot_tui.base.git.decisions import Decision
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_check_to_show, has_ended_with_question
-from sot_tui.fleet.checks.turn_end import get_turn_end
+from sot_tui.fleet.checks.turn_end import describe_missing_report, get_turn_end
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.lifecycle import waits
 from sot_tui.fleet.lifecycle.decide import Finding, Recovery, TaskFacts
@@ -64,6 +64,7 @@ def collect_facts(fleet: Fleet, agent: AgentView, now: float) -> TaskFacts:
         is_being_read=_is_being_read(agent, stop, now),
         turn_at=mark.stamp,
         question=endings.strip_keyword(end.answer_end) if end.has_question else None,
+        lacks_report=describe_missing_report(agent, now) is not None,
         hanging_command=end.hanging_command,
         has_paused_prompts=bool(agent.queue.due_prompts),  # any that can be sent count as activity
         check=check,

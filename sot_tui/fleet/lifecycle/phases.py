@@ -67,6 +67,7 @@ class Cause(Enum):
     BASE_FAILS = "has a base that fails the check"
     LOST_TESTS = "removed tests"
     HANGING_COMMAND = "left a command running"
+    NO_REPORT = "changed nothing and gave no report"
     DID_NOT_LAND = "could not be merged"
     FEEDBACK = "has feedback on its pull request"
     RETURNED = "has come back from its pull request"
@@ -129,9 +130,8 @@ _ADVICE = {
     Step.REVIEW: "read it, then accept or reject it",
     Step.LAND: "merge it",
 }
-RESULT_PROBLEMS = frozenset(
-    {Cause.QUESTION, Cause.CHECK_FAILED, Cause.BASE_FAILS, Cause.LOST_TESTS, Cause.HANGING_COMMAND}
-)
+_LEFT_OPEN = frozenset({Cause.QUESTION, Cause.HANGING_COMMAND, Cause.LOST_TESTS, Cause.NO_REPORT})
+RESULT_PROBLEMS = _LEFT_OPEN | {Cause.CHECK_FAILED, Cause.BASE_FAILS}
 """The causes that are found in what a finished turn has left: its answer, its processes and its check."""
 _OBSTACLES = frozenset(
     {Cause.FOLLOWS_REJECTED, Cause.UNFINISHED_MERGE, Cause.CONFLICT, Cause.NO_BRANCH, Cause.NO_FOLDER}
@@ -198,7 +198,7 @@ class TaskStatus(NamedTuple):
     @property
     def is_unfinished_result(self) -> bool:
         """Whether the task's turn has ended with something left open, although no check has failed."""
-        return self.cause in {Cause.QUESTION, Cause.HANGING_COMMAND, Cause.LOST_TESTS}
+        return self.cause in _LEFT_OPEN
 
     @property
     def is_sound(self) -> bool:

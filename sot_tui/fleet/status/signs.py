@@ -54,6 +54,7 @@ _SIGN_OF_CAUSE = {
     Cause.BASE_FAILS: Sign(State.ERROR, "base fails"),
     Cause.LOST_TESTS: Sign(State.INTERRUPTED, "removed tests"),
     Cause.HANGING_COMMAND: Sign(State.INTERRUPTED, "unfinished"),
+    Cause.NO_REPORT: Sign(State.INTERRUPTED, "no report"),
     Cause.FEEDBACK: _FEEDBACK,
     Cause.DID_NOT_LAND: _NOT_MERGED,
     Cause.RETURNED: _NOT_MERGED,

@@ -22,6 +22,7 @@ _SHORT = {
     "check failed": "failed",
     "base fails too": "base fails",
     "changed nothing": "no change",
+    Cause.NO_REPORT.value: "no report",
 }
 _STEP_WORDS = {
     CheckStep.WAITING: "check waits",

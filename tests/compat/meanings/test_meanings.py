@@ -24,7 +24,20 @@ from tests.support.suites import ROOT
 
 RECORDING = Path(__file__).with_name("last_release.json")  # of f219219
 RECORDED_IN = "/tmp/night"
-CORRECTIONS = []
+_WHY = "a planned task with no change and no report needs the user"
+_CAUSE = "changed nothing and gave no report"
+_ANSWER = "Nothing needs to change."
+_IN_LIST = "*: list --json > json.agents.idles"
+_IN_WAIT = "morning: wait @shop/idles --check --timeout 0 --json >"
+CORRECTIONS = [
+    Correction(f"{_IN_LIST}.phase", "to_review", "needs_you", _WHY),
+    Correction(f"{_IN_LIST}.phase_reason", "it changed nothing", f"it {_CAUSE}: {_ANSWER}", _WHY),
+    Correction(f"{_IN_LIST}.check.held", None, _CAUSE, _WHY),
+    Correction("morning: needs --json > json.needs.idles.text", _ANSWER, f'{_ANSWER}\n{_CAUSE}: "{_ANSWER}"', _WHY),
+    Correction(f"{_IN_WAIT} exit", 0, 1, _WHY),
+    Correction(f"{_IN_WAIT} json.outcome", "done", "failed", _WHY),
+    Correction(f"{_IN_WAIT} json.text", "changed nothing: It has no changes to merge", f'{_CAUSE}: "{_ANSWER}"', _WHY),
+]
 
 
 def record_night(commands, folder):
