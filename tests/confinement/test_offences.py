@@ -112,7 +112,7 @@ def test_tasks_own_hooks_get_the_users_rights_only_in_a_confirmed_landing(projec
     shop.add("b", {"b": "b\n"}, after="a")
     shop.check("b")
     project.commit("newer")
-    assert "hooks" in project.merge("a", "--commit", "--dry-run", "--check")
+    assert "your hooks run only in the real merge" in project.merge("a", "--commit", "--dry-run", "--check")
     project.run("worktree-clean", "b", "--discard")
     project.run("worktree-new", "b", "--restore")
     assert not log.exists()

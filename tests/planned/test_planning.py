@@ -181,7 +181,7 @@ async def test_planning_a_list_again_adds_only_its_new_task_after_the_earlier_on
     assert [warning.topic for warning in again.warnings] == ["files", "trial"]
 
 
-def test_files_are_attached_only_from_the_project_and_only_if_they_can_be_copied(shop, tmp_path):
+def test_files_are_attached_only_from_the_project_and_only_if_they_may_and_can_be_copied(shop, tmp_path):
     def refuse(_text):
         raise RefusedError("it is too large")
 
@@ -190,11 +190,16 @@ def test_files_are_attached_only_from_the_project_and_only_if_they_can_be_copied
         return SimpleNamespace(tag="[File]")
 
     added = []
-    task = make_task(text="See notes.md and ../secret.txt", root=str(shop), project=str(shop), base="main")
+    task = make_task(text="See notes.md, keys.txt and ../secret.txt", root=str(shop), project=str(shop), base="main")
     (shop / "notes.md").touch()
+    (shop / "keys.txt").touch()
+    (shop / ".claude").mkdir()
+    (shop / ".claude/settings.json").write_text('{"permissions": {"deny": ["Read(./keys.txt)"]}}')
     (tmp_path / "secret.txt").touch()
     with pytest.raises(RefusedError, match="too large"):
-        LackingFiles(str(shop), "", [task]).attach(task, SimpleNamespace(add_file=add_file, require_copies=refuse))
+        LackingFiles(str(shop), "", [task], os.environ).attach(
+            task, SimpleNamespace(add_file=add_file, require_copies=refuse)
+        )
     assert added == [f"{shop}/notes.md"]
 
 

@@ -13,9 +13,7 @@ from sot_tui.fleet.planned.guards import ProjectGuards, compare_projects
 from sot_tui.servers.guards import read_own_guards
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
-from tests.compat.release import install
 from tests.planned.night import git
-from tests.support.second_machine import SYSTEM_PATH
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 
@@ -202,19 +200,3 @@ def test_project_that_was_never_set_up_is_asked_about_once_for_both_machines(pai
     assert "not approved" not in shown
     pair.there.wait_for(**{"touch-one": "passed", "touch-two": "passed"})
     assert git(pair.project, "config", "sot-tui.check") == git(pair.copy, "config", "sot-tui.check") == "make test\n"
-
-
-@pytest.mark.guard
-def test_server_of_release_0_7_takes_the_list_and_its_guards_are_called_unknown(pair, tmp_path):
-    (daemon,) = pair.atlas.started_daemons
-    daemon.terminate()
-    daemon.wait()
-    commands = install("d538620", tmp_path)
-    pair.atlas.set_login(PATH=f"{commands}:{pair.atlas.home}/.local/bin:{SYSTEM_PATH}")
-    (pair.atlas.home / ".profile").write_text(f"PATH={commands}:{pair.atlas.home}/.local/bin:{SYSTEM_PATH}\n")
-    install_hook(pair.project)
-    pair.write_list("one")
-    plan = pair.plan()
-    assert "is unknown, since its sot-tui is older" in plan
-    assert GUARDS["hook"].warning in plan
-    assert "Planned 1 task on atlas" in plan

@@ -17,7 +17,7 @@ def test_ignored_instructions_are_proposed_and_named_until_they_are_copied(tmp_p
     task = make_task(project=top, root=top, base="main")
 
     def list_lacking():
-        warnings = LackingFiles(top, "", [task]).list_warnings(are_attached=False)
+        warnings = LackingFiles(top, "", [task], {}).list_warnings(are_attached=False)
         return [warning.problem.partition("your instructions in ")[2] for warning in warnings]
 
     assert list_lacking() == ["AGENTS.md (not committed)", f"{', '.join(IGNORED)} (ignored)"]

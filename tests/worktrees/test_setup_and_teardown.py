@@ -9,6 +9,7 @@ import pytest
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.work import project
+from sot_tui.work.confinement.commands import CommandRights
 from sot_tui.work.working_copy import approval, setup_command, teardown
 from tests.worktrees.linked import tree, typing, typing_in_terminal
 
@@ -113,7 +114,7 @@ def test_hung_teardown_or_its_leftover_process_is_stopped(tmp_path, monkeypatch,
     killpg = os.killpg
     monkeypatch.setattr(os, "killpg", lambda group, number: (signals.append(number), killpg(group, number)))
     monkeypatch.setattr(teardown, "TIMEOUT_S", limit)
-    assert teardown.run_teardown(str(tmp_path), command, dict(os.environ)) == failure
+    assert teardown.run_teardown(str(tmp_path), command, dict(os.environ), CommandRights()) == failure
     assert signals[0] == signal.SIGTERM
 
 

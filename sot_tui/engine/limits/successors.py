@@ -34,7 +34,7 @@ from sot_tui.engine.limits.hand_over_journal import (
 from sot_tui.engine.mail.user_store import open_user_store
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher, validate_prompt_text
 from sot_tui.engine.sessions.session_watch import create_session_watcher
-from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals import launch, sandboxing
 from sot_tui.engine.terminals.agent_processes import is_start_held_up
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.conversation_excerpts import hand_over_folder
@@ -360,9 +360,7 @@ def _try_sandbox(home: CommHome, environ: Mapping[str, str], folder: str, agent:
     program = find_installed_program(table._replace(program=call.program or table.program), call.environ)
     if sandbox is None or not program:
         raise RefusedError("it is not installed")
-    # A start replaces the mode of an alias, but a function passes on its arguments itself.
-    added = call.arguments if call.script else arguments.strip_permission_mode(table, call.arguments)
-    argv = sandbox.apply((), (*table.start, *added))
+    argv = sandboxing.add_sandbox(sandbox, table, call, ())
     sandbox.try_out(program, call.environ, folder)
     return argv
 

@@ -13,7 +13,7 @@ from sot_tui.agents.permission_modes import EDITS_AND_CHECK, SANDBOX, USUAL
 from sot_tui.base.errors import RefusedError
 from sot_tui.caller import start_defaults
 from sot_tui.engine.planned import usual_way
-from sot_tui.engine.terminals import launch
+from sot_tui.engine.terminals import launch, sandboxing
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.fleet.planned import guards
 from sot_tui.fleet.planned.agents import TaskAgent, name_agent
@@ -194,10 +194,8 @@ class AgentChoice:
         """Return the arguments with the sandbox. If it does not work, add the warning that forbids storing the plan."""
         call = self._calls[table.key]
         environ = self.environments[table.key]
-        # A start replaces the mode of an alias, but a function passes on its arguments itself.
-        added = call.arguments if call.script else arguments.strip_permission_mode(table, call.arguments)
         try:
-            argv = sandbox.apply(argv, (*table.start, *added))
+            argv = sandboxing.add_sandbox(sandbox, table, call, argv)
             program = find_installed_program(table._replace(program=call.program or table.program), environ)
             _try_sandbox(table.key, program, tuple(environ.items()), self._project, self._trial_period)
         except RefusedError as error:

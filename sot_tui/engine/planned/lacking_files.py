@@ -6,12 +6,13 @@ import os
 import re
 from typing import TYPE_CHECKING
 
+from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.fleet.planned.warnings import project as warnings
 from sot_tui.work import git, ignored_files
 from sot_tui.work.working_copy.instruction_files import list_untracked_instructions
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
 
     from sot_tui.agents.prompts.attachments import AttachmentStore
     from sot_tui.fleet.planned.values import PlannedTask
@@ -29,8 +30,9 @@ class LackingFiles:
     settings. `top` is the checkout in which the user plans, and `list_path` is the list's own file.
     """
 
-    def __init__(self, top: str, list_path: str, tasks: Sequence[PlannedTask]) -> None:
+    def __init__(self, top: str, list_path: str, tasks: Sequence[PlannedTask], environ: Mapping[str, str]) -> None:
         self._top = top
+        self._environ = environ
         first = tasks[0]
         # A name may be relative to the list's folder, to the checkout, or to the folder in which the task starts.
         folders = {os.path.dirname(os.path.join(top, list_path)), top, first.root.replace(first.project, top, 1)}
@@ -73,9 +75,15 @@ class LackingFiles:
             yield warnings.warn_of_uncommitted_edits(self._edited)
 
     def attach(self, task: PlannedTask, store: AttachmentStore) -> str:
-        """Copy the files that a task refers to and that are not committed as they are. Return what to add to it."""
+        """Copy the files that a task refers to and that are not committed as they are. Return what to add to it.
+
+        A file that the user's settings deny to agents is left out, since the rule would not cover its copy.
+        """
+        denied = DeniedFiles(AgentInProject(task.agent, self._environ, task.arguments, (self._top,), (self._top,)))
         text = ""
         for name in sorted(self._by_task[task.id] & (self._uncommitted | self._edited)):
+            if name in denied:
+                continue
             lack = f"my latest edits of {name}" if name in self._edited else name
             text += f"\n\nYour worktree lacks {lack}. A copy: {store.add_file(f'{self._top}/{name}').tag}"
         store.require_copies(task.text + text)

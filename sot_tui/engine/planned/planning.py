@@ -99,7 +99,7 @@ def draft_plan(core: EngineCore, environ: Mapping[str, str], request: PlanTasks,
     tasks = _build_tasks(core.home, request, top, listed, [stored.task for stored in known.tasks])
     if move := describe_move(core.environ, top):
         warnings.insert(0, list_warnings.warn_of_moved_project(move.sentence, move.advice))
-    lacking = LackingFiles(top, request.source.path if request.source else "", tasks)
+    lacking = LackingFiles(top, request.source.path if request.source else "", tasks, environ)
     warnings += lacking.list_warnings(are_attached=request.attach_files)
     places = [line.line for line in report.lines if line.is_task] if report else range(len(tasks))
     notes = dict(request.attachment_notes)

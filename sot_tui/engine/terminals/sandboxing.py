@@ -5,16 +5,27 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
+from sot_tui.agents import arguments
 from sot_tui.agents.sandboxes.interface import SandboxPlace
 from sot_tui.base import paths
 from sot_tui.base.git.known_repositories import read_known_repositories
 from sot_tui.work import git, side_folders, worktrees
 
 if TYPE_CHECKING:
+    from sot_tui.agents.definition import AgentDefinition, Argv
+    from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.engine.terminals.row import Row
+    from sot_tui.work.shell.agent_call import AgentCall
 
 _OPTIONAL_FOLDERS = ("reftable", "rr-cache", "lfs")
 """A commit or a merge also writes to these, in a repository that has them."""
+
+
+def add_sandbox(sandbox: AgentSandbox, table: AgentDefinition, call: AgentCall, argv: Argv) -> Argv:
+    """Return an agent's arguments with its sandbox. Raises RefusedError if the user's shell would undo that."""
+    # A start replaces the mode of an alias, but a function passes on its arguments itself.
+    added = call.arguments if call.script else arguments.strip_permission_mode(table, call.arguments)
+    return sandbox.apply(argv, (*table.start, *added))
 
 
 def find_repository_of_own_worktree(root: str) -> str:

@@ -558,11 +558,14 @@ def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOpti
     untried = []
     if choices.check and plan.settings.check:
         untried.append("the check")
-    if plan.settings.setup and plan.hooks_to_run(choices):  # hooks may need what the set-up installs
+    has_hooks = bool(plan.get_version_to_land(choices).hooks_to_run(choices))
+    if plan.settings.setup and has_hooks and not plan.is_sandboxed:  # hooks may need what the set-up installs
         untried.append("the hooks")
     caveat = ""
     if untried and not ran_commands:
         caveat = f", but {' and '.join(untried)} did not run (add --check)"
+    if has_hooks and plan.is_sandboxed:
+        caveat += ". On a sandboxed task's work, your hooks run only in the real merge"
     return f"Dry run: {plan.source.branch} can be merged{caveat}. Nothing was changed"
 
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import os
 import shutil
+import stat
 from contextlib import suppress
 from glob import escape, glob
-from pathlib import Path
 
 from sot_tui.agents import catalog
 from sot_tui.base import paths
@@ -110,19 +110,32 @@ def _substitute(folder: GitFolder, stand_in: str) -> Iterator[_Mount]:
     """Yield the mounts that put a throwaway folder in place of a git folder. What is not copied shows through."""
     os.mkdir(stand_in)
     yield _Mount("--bind", folder.path, stand_in)
-    for entry in Path(folder.path).iterdir():
-        if entry.name in folder.copied or entry.is_symlink():
+    for entry in list(os.scandir(folder.path)):
+        copy = f"{stand_in}/{entry.name}"
+        if entry.name.endswith(".lock"):
+            continue
+        if entry.name not in folder.copied and not entry.is_symlink():
+            yield _Mount("--ro-bind-try", entry.path, entry.path)
+        elif entry.is_dir(follow_symlinks=False):
+            shutil.copytree(entry, copy, symlinks=True)
+        else:
             with suppress(FileNotFoundError):  # git has just deleted it
-                entry.copy_into(stand_in, follow_symlinks=False, preserve_metadata=True)
-        elif entry.suffix != ".lock":
-            yield _Mount("--ro-bind-try", str(entry), str(entry))
+                shutil.copy2(entry, copy, follow_symlinks=False)
 
 
 def _list_sockets() -> Iterator[str]:
     # A socket keeps the name under which it was created, and ssh renames its own. So whole folders are searched.
     for folder in set(map(os.path.realpath, procfs.list_unix_socket_folders())):
+        names = []
         with suppress(OSError):
-            yield from (str(path) for path in Path(folder).iterdir() if path.is_socket() and not path.is_symlink())
+            names = os.listdir(folder)
+        yield from filter(_is_socket, (os.path.join(folder, name) for name in names))
+
+
+def _is_socket(path: str) -> bool:
+    with suppress(OSError):
+        return stat.S_ISSOCK(os.lstat(path).st_mode)
+    return False
 
 
 def _is_visible(path: str, mounts: list[_Mount]) -> bool:

@@ -11,7 +11,6 @@ from sot_tui.agents.sandboxes import caches
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, side_folders
-from sot_tui.work.confinement import marks
 from sot_tui.work.confinement.access import CANNOT_CONFINE, Access, GitFolder, is_inside
 from sot_tui.work.working_copy import disposable
 
@@ -129,7 +128,7 @@ class Confinement(CommandRights):
 
 def choose_rights(copy: WorkingCopy) -> CommandRights:
     """Return the rights of the commands in a linked worktree. Raises RefusedError or OSError."""
-    if not marks.is_marked(copy.top):
+    if not copy.is_sandboxed:
         return CommandRights()
     common = git.find_common_git_folder(copy.top)
     return Confinement(copy, common, side_folders.create(side_folders.CACHES, copy.top))

@@ -77,13 +77,14 @@ class ScratchWorktree:
         self._git_folder = f"{self._parent}/scratch.git"
         self.hooks_folder = f"{self._git_folder}/merge-hooks"
         self.path = f"{self._parent}/work/{os.path.basename(plan.repo.project_path) or 'project'}"
-        self.working_copy = describe_working_copy(plan.repo, self.path, self._git_folder)
+        self.is_confined = any(item.is_sandboxed for item in (plan, *others))
+        copy = describe_working_copy(plan.repo, self.path, self._git_folder)
+        self.working_copy = copy._replace(is_sandboxed=self.is_confined)
+        self.rights = Confinement(self.working_copy, plan.common, self._parent) if self.is_confined else CommandRights()
         self._environ = _remove_agent_variables(project.environ_without_git_repo_variables())
         self._sparse_patterns = build_patterns(plan, others)
         self.is_new = not os.path.isdir(self.path)
         """Whether the scratch worktree has nothing left from earlier merges."""
-        self.is_confined = any(item.is_sandboxed for item in (plan, *others))
-        self.rights = Confinement(self.working_copy, plan.common, self._parent) if self.is_confined else CommandRights()
 
     @cached_property
     def command_environ(self) -> dict[str, str]:

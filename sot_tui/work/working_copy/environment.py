@@ -17,6 +17,7 @@ from sot_tui.agents import catalog
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 from sot_tui.work import git, project_environment, worktrees
+from sot_tui.work.confinement import marks
 from sot_tui.work.project_environment import find_checkout_above, holds_home
 from sot_tui.work.shell import variables
 from sot_tui.work.working_copy import build_folders, ports, python_environments
@@ -44,6 +45,8 @@ class WorkingCopy(NamedTuple):
     others: tuple[str, ...]
     main: str = ""
     """The main checkout; empty if the repository is bare."""
+    is_sandboxed: bool = False
+    """It holds a sandboxed task's work, so nothing in it may run unconfined."""
 
     def find_other_checkout(self, path: str) -> str:
         """Return the other checkout that an absolute path leads into, or ""."""
@@ -83,7 +86,8 @@ class WorkingCopy(NamedTuple):
         )
         source = source if os.path.isdir(source) else root
         shell = variables.read_shell_variables(environ, source, "" if is_related else root, program)
-        if not shell.notes and variables.ask_for_other_versions(folder, source):
+        # A version manager such as mise can run what a folder's files tell it to.
+        if not (shell.notes or self.is_sandboxed) and variables.ask_for_other_versions(folder, source):
             known = shell.environ["PATH"].split(":")
             own = variables.read_shell_variables(shell.environ, folder, "")
             _prepend(shell.environ, "PATH", *(entry for entry in own.environ["PATH"].split(":") if entry not in known))
@@ -186,4 +190,4 @@ def find_working_copy(folder: str) -> WorkingCopy | None:
     git_folder = worktrees.read_gitdir_from_dot_git_file(top) if top else ""
     if not git_folder or not os.path.exists(f"{git_folder}/commondir"):
         return None
-    return describe_working_copy(git.find_repository(top), top, git_folder)
+    return describe_working_copy(git.find_repository(top), top, git_folder)._replace(is_sandboxed=marks.is_marked(top))

@@ -64,4 +64,6 @@ def run_teardown(top: str, command: str, environ: dict[str, str], rights: Comman
         code = rights.run(*prepare_command(command, environ, top), run, is_setup=True)
     except TimeoutError:
         return f"teardown did not finish within {TIMEOUT_S} s"
+    except RefusedError as error:
+        return f"teardown did not run: {error.message}"
     return ": ".join((f"teardown failed (exit {code})", *tail.get_last_lines()[-1:])) if code else ""

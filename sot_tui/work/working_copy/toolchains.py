@@ -179,7 +179,7 @@ def _choose_python_tests(folder: ProjectFolder) -> str:
 
 
 def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
-    """Propose `uv sync` with the test extras and groups. The check brings pytest along if the lock file lacks it."""
+    """Propose `uv sync` with the test extras and groups. It adds pytest if the lock file lacks that."""
     options = [f"--extra {name}" for name in folder.test_extras]
     options += [f"--group {name}" for name in folder.list_test_groups("dependency-groups") if name != "dev"]
     is_workspace = bool(folder.read_table("pyproject.toml", "tool", "uv", "workspace"))
@@ -188,9 +188,11 @@ def _propose_uv(folder: ProjectFolder) -> ProposedCommands:
     if "uv.lock" in folder.files:
         options.append("--locked")
     tests = _choose_python_tests(folder)
-    runner = "uv run --with pytest" if "pytest" in tests and '"pytest"' not in folder.read("uv.lock") else "uv run"
-    check = f"{runner} python {tests}" if tests else ""
-    return ProposedCommands(" ".join(("uv sync", *options)), check, is_workspace, "uv pip install")
+    setup = " ".join(("uv sync", *options))
+    if "pytest" in tests and '"pytest"' not in folder.read("uv.lock"):
+        setup += " && uv pip install pytest"  # not `uv run --with`, since a confined check cannot download
+    check = f"uv run python {tests}" if tests else ""
+    return ProposedCommands(setup, check, is_workspace, "uv pip install")
 
 
 def _propose_poetry(folder: ProjectFolder) -> ProposedCommands:
