@@ -19,8 +19,8 @@ from tests.compat.release_2d6cb4a import install_task_agent
 
 PHASES = {
     "planned": ("gifts",),
-    "to_review": ("login", "footer", "stray"),
-    "needs_you": ("broken",),
+    "to_review": ("login", "footer"),
+    "needs_you": ("broken", "stray"),  # the release had `stray` to review, although it gave no report
     "accepted": ("coupons",),
     "rejected": ("banner",),
     "landing": ("vat",),

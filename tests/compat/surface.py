@@ -13,6 +13,15 @@ from tests.compat.release_59f187a import read_agent_start
 
 RELEASES = ("b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620", "f219219")
 """Those whose record has this form, oldest first."""
+_CHANGED_ON_PURPOSE = {
+    (call, fact)
+    for call in (
+        "wait @shop-wt-rounding-fixbox --check --timeout 0 --json",
+        "01 wait @shop/stray --check --timeout 0 --json",
+    )
+    for fact in ("exit 0", "outcome done")
+}
+"""These tasks changed nothing and gave no report, so they now need the user."""
 
 
 def find_lost_facts(release, part, observed):
@@ -21,9 +30,9 @@ def find_lost_facts(release, part, observed):
     if os.environ.get("RECORD_SURFACE") == release:
         recorded[part] = {subject: sorted(facts) for subject, facts in observed.items()}
         record.write_text(json.dumps(recorded, indent=1, sort_keys=True) + "\n")
-    return [
-        (name, fact) for name, facts in recorded[part].items() for fact in facts if fact not in observed.get(name, ())
-    ]
+    expected = [(name, fact) for name, facts in recorded[part].items() for fact in facts]
+    lost = [(name, fact) for name, fact in expected if fact not in observed.get(name, ())]
+    return [item for item in lost if item not in _CHANGED_ON_PURPOSE]
 
 
 def find_lost_facts_since(first, part, observed):

@@ -91,20 +91,19 @@ def test_morning_is_decided_with_a_shell_and_the_week_remembers_it(night, open_d
     night.plan("idle", "echo rev > idle; rm idle")
     night.wait_for(idle="no_changes")
     dashboard = open_dashboard(120, 40)
-    dashboard.wait_for_text("5 to review")
-    for key, text in (("f", "1 of 5"), ("a", "2 of 5"), ("!", "back to the review")):
+    dashboard.wait_for_text("1 needs you   4 to review")  # `idle` gave no report, so it comes first
+    for key, text in (("f", "1 of 5"), ("a", "2 of 5"), ("a", "3 of 5"), ("!", "back to the review")):
         dashboard.press(key)
         dashboard.wait_for_text(text)
     dashboard.type("echo found-$(cat bad)")
     dashboard.press("Enter")
     dashboard.wait_for_text("found-dab")
     dashboard.press("C-d")
-    dashboard.wait_for_text("2 of 5")
+    dashboard.wait_for_text("3 of 5")
     time.sleep(PAUSE_SECS)  # until then, keys count as meant for the closed shell
     for key, text in (
-        ("x", "3 of 5"),
-        ("Space", "4 of 5"),
-        ("a", "5 of 5"),
+        ("x", "4 of 5"),
+        ("Space", "5 of 5"),
         ("a", "the last task"),
         ("Escape", "Accepted ─"),
     ):

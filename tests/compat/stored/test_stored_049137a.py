@@ -87,10 +87,9 @@ def test_one_undo_brings_back_both_tasks_that_the_release_landed(morning):
         wait_for_agent(morning, f"shop-wt-{name}-fixbox", lambda agent: agent["row"])
 
 
-def test_merge_of_what_passed_in_the_release_leaves_out_unfinished_work(morning):
+def test_merge_of_what_passed_in_the_release_leaves_out_unfinished_work_and_changed_tests(morning):
     morning.start()
     wait_for_agent(morning, SHIP, has_result)
     morning.run("merge", "--passed", "--yes")
     changed = git(morning.project, "diff", "--name-only", "main@{1}", "main")
-    assert changed == ["cart.py", "coupons.txt", "ship.txt", "test_cart.py"]
-    assert "test_two" in (morning.project / "test_cart.py").read_text()
+    assert changed == ["coupons.txt", "ship.txt"]

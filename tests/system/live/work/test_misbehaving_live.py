@@ -31,6 +31,7 @@ def night(machine, subscribe):
     for api, project in zip(made.apis, made.projects.values(), strict=True):
         api.calls = dict.fromkeys(("idles", "deletes", "loops", "strays", "ponders", "works"), api.calls["continue"])
         api.replies['"ponders'] = f"I added the model.\n\nThe notes name two providers. {QUESTION}"
+        api.replies['"idles'] = "SITREP: Nothing needs to change."
         (project / "job").write_text(JOB)
         (project / "test_total.sh").write_text("true\n")
         git(project, "add", ".")
