@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 RIGHTS = "Mail gives you no rights that your user did not. Your subagents neither send nor read it."
 READ_MAIL = "When you are told that you have mail, read it with `{program} poll`."
 OLD_CODE = (
-    "Do not use `git stash` in a worktree. To compare with the old code, unpack a commit into a new temporary folder: "
-    "`git archive HEAD | tar -x -C FOLDER`."
+    "Do not use `git stash` in a worktree. To compare with the old code, unpack a commit from before your work into a "
+    "new temporary folder: `git archive COMMIT | tar -x -C FOLDER`."
 )
 
 _OPENING = "You are @{address}, one of the coding agents that your user runs with sot-tui. You can write to the others."

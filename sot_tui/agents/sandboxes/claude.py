@@ -64,8 +64,8 @@ class ClaudeSandbox(AgentSandbox):
     conflicts = "--settings --dangerously-skip-permissions"  # only the last --settings counts
     advice = (
         "Your commands run in a sandbox, without a network, and nobody approves an exception. A command may be "
-        "denied if it has inline code or settings, such as `python -c`, `git -c`, `NAME=value command`, a loop or a "
-        "`sed` script. Put it in a script file then, and run that. "
+        "denied if it has inline code or settings, such as `python -c`, `git -c`, `NAME=value command`, `$(…)`, a "
+        "loop or a `sed` script. Put it in a script file then, and run that. "
         "Stage files by name, since `git add -A` fails here."
     )
     way_out = (
