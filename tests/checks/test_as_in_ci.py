@@ -33,6 +33,14 @@ def test_work_does_not_pass_if_a_step_rewrites_a_tracked_file(project, shop, ste
     assert (check.state, check.summary.endswith("rewrote the tracked deps.lock")) == (CheckState.FAILED, True)
 
 
+def test_uv_sees_newer_manifests_at_each_set_up_and_so_builds_the_project_again(project, shop):
+    project.save(project.work, {"pyproject.toml": "[project]\n"})
+    shop.use(setup="true uv", check="stat -c %y pyproject.toml")
+    shop.add("a", {"a": "a\n"})
+    shop.add("b", {"b": "b\n"})
+    assert shop.check("a").details.output < shop.check("b").details.output
+
+
 def test_merge_with_a_hung_check_ends_at_the_time_limit(project, shop):
     project.write(Path(), {paths.settings_file(project.box.env | os.environ): "check_secs = 2\n"})
     shop.use(check="test ! -e a || sleep 600")

@@ -2,6 +2,8 @@
 
 import json
 import os
+import shutil
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -197,6 +199,30 @@ def test_nothing_runs_if_the_confinement_does_not_start_or_does_not_hold(project
     assert "cannot be confined here" in check.summary
     assert cause in check.summary
     assert not (Path.home() / "ran").exists()
+
+
+@pytest.mark.root
+def test_socket_in_another_users_private_folder_does_not_stop_roots_check(shop):
+    shop.use(check="true")
+    add_sandboxed(shop, "a", {"a": "a\n"})
+    private = Path.home() / "private"
+    (private / "tmux").mkdir(parents=True)
+    with socket.socket(socket.AF_UNIX) as server:
+        server.bind(str(private / "tmux/default"))
+        os.chown(private, 65534, 65534)
+        private.chmod(0o700)
+        assert shop.check("a").check.state is CheckState.PASSED
+
+
+def test_start_is_repeated_if_something_that_was_to_be_hidden_has_vanished(project, shop, monkeypatch):
+    shop.use(check="echo ran")
+    add_sandboxed(shop, "a", {"a": "a\n"})
+    fails_every_other_time = (
+        f'mkdir "$0.failed" 2>/dev/null && exit 1; rmdir "$0.failed"; exec {shutil.which("bwrap")} "$@"'
+    )
+    monkeypatch.setenv("PATH", project.write_program("bwrap", fails_every_other_time))
+    check, details = shop.check("a")
+    assert (check.state, check.evidence.first_failure, details.output) == (CheckState.PASSED, "", ("ran",))
 
 
 def test_self_test_tries_the_confinement(project):

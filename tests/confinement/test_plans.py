@@ -14,7 +14,7 @@ from sot_tui.screens.planned import trials
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
-from tests.planned.night import GATE, Night
+from tests.planned.night import GATE, Night, git
 from tests.planned.test_task_dialogs import PLAN, REQUEST, make_scene
 from tests.support.polling import until
 from tests.support.programs import QUOTED_COMMAND
@@ -57,15 +57,29 @@ def plan_in_shell(night, options):
 
 @pytest.mark.e2e
 @pytest.mark.needs("bwrap")
-@pytest.mark.parametrize("step", ["check", pytest.param("setup", marks=pytest.mark.stress)])
-def test_base_that_passes_only_with_the_users_rights_starts_no_sandboxed_task(night, step):
-    question.save_answer(str(night.project), ProjectRecipe(**{step: "touch ~/database"}))
+def test_base_that_passes_only_with_the_users_rights_starts_no_sandboxed_task(night, machine):
+    question.save_answer(str(night.project), ProjectRecipe(setup="touch ~/database"))
+    (warning, *_) = night.try_plan(try_base=True, mode="sandbox")["warnings"]
+    assert (warning["topic"], warning["mode"]) == ("sandbox", "auto")
+
+    machine.write(".claude/settings.json", {"permissions": {"disableAutoMode": "disable"}})
+    question.save_answer(str(night.project), ProjectRecipe(check="touch ~/database"))
     with plan_in_shell(night, "--mode sandbox --yes") as shell:
-        other_mode = "'edits and check'" if step == "check" else "auto"
-        shell.expect(f"main passes only outside the sandbox: touch: .* plan with --mode {other_mode}")
+        shell.expect("main passes only outside the sandbox: touch: .* plan with --mode 'edits and check'")
         shell.expect(pexpect.EOF)
     assert shell.exitstatus == 1
     assert night.states() == {}
+
+
+@pytest.mark.e2e
+@pytest.mark.needs("bwrap")
+def test_check_that_is_approved_for_a_sandboxed_plan_first_runs_confined(night, machine):
+    git(night.project, "config", "sot-tui.check", "touch ~/escaped; echo '3 passed, 2 skipped in 0.1s'")
+    with plan_in_shell(night, "--mode sandbox") as shell:
+        shell.expect("Use these settings")
+        shell.sendline("y")
+        shell.expect("passes its check with 2 tests skipped.*Planned 1 task")
+    assert not (machine.home / "escaped").exists()
 
 
 @pytest.mark.e2e
@@ -121,7 +135,7 @@ class WaitingPlan:
         dialog = PlanDialog(opened.app.machine_state, REQUEST, replace(PLAN, base="main"), may_be_one=False)
         await opened.app.push_screen(dialog)
         await press(opened, "y")
-        await opened.until(lambda: "Trying the base in the sandbox first" in opened.screen_text())
+        await opened.until(lambda: "once the base has passed in the sandbox" in opened.screen_text())
         assert not self.stored
         return dialog
 
@@ -146,7 +160,8 @@ async def test_dashboard_stays_open_for_a_base_that_needs_the_users_rights_and_o
     async with open_scene(engine.scene, (160, 40)) as opened:
         dialog = await engine.confirm(opened)
         engine.has_ended.set()
-        await opened.until(lambda: "press s for the mode auto" in opened.screen_text())
+        await opened.until(lambda: "Nothing has started" in opened.screen_text())
+        assert "press s for the mode auto" in opened.screen_text()
         await press(opened, "s")
         await opened.until(lambda: dialog.request.mode == "auto")
         assert not engine.stored

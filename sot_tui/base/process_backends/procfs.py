@@ -116,24 +116,24 @@ def list_listening_ports(pid: int) -> list[int]:
     ]
 
 
-def list_unix_socket_folders() -> set[str]:
-    """Return the folders in which the processes of this network namespace have bound Unix sockets."""
+def list_unix_sockets() -> set[str]:
+    """Return the paths at which the processes of this network namespace have bound Unix sockets."""
     with open(f"{ROOT}/net/unix", "rb") as table:
         rows = [os.fsdecode(line).removesuffix("\n").split(maxsplit=_UNIX_PATH) for line in table.readlines()[1:]]
-    folders = set()
+    paths = set()
     relative = {}
     for fields in rows:
         path = "".join(fields[_UNIX_PATH:])
         if path.startswith("/"):
-            folders.add(os.path.dirname(path))
+            paths.add(path)
         elif path and not path.startswith("@"):  # an abstract socket has no file
-            relative[f"socket:[{fields[_UNIX_INODE]}]"] = os.path.dirname(path)
+            relative[f"socket:[{fields[_UNIX_INODE]}]"] = path
     # The table does not say from where a relative path started. Its owner is most likely still there.
     for pid in list_pids() if relative else ():
         with suppress(OSError):
             owned = relative.keys() & _list_open_files(pid)
-            folders.update(f"{read_cwd(pid)}/{relative[name]}" for name in owned)
-    return folders
+            paths.update(f"{read_cwd(pid)}/{relative[name]}" for name in owned)
+    return paths
 
 
 def _list_open_files(pid: int) -> set[str]:

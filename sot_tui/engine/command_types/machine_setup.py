@@ -89,3 +89,5 @@ class AnswerProjectQuestion(Command[CommandOutcome], name="save_project_settings
     """Whether the check runs at each turn's end. None leaves that as it is."""
     find_untested: bool | None = None
     """Whether passes are searched for untested changes. None leaves that as it is."""
+    try_base: bool = True
+    """Run a new check on the base. A plan does that itself, with the rights of its mode."""

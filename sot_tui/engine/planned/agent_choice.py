@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import abilities, arguments, catalog, custom_agents, permission_modes
@@ -79,7 +79,6 @@ class AgentChoice:
         # Claude Code's sandbox would deny a check such as `CI=1 make test` for its syntax.
         self.allows_check = self.mode in {EDITS_AND_CHECK, SANDBOX}
         self.passed_trials = self._defaults.passed_trials
-        self.mode_without_sandbox = self._choose_mode_without_sandbox()
         self.agents = {key: self._compare(self._build_agent(key), usual) for key in calls}
         if self.mode == SANDBOX and not any(map(warnings.BROKEN_SANDBOX.covers, self.warnings)):
             self._require_confinement(environ)
@@ -139,10 +138,15 @@ class AgentChoice:
             return SANDBOX
         return request.mode
 
-    def _choose_mode_without_sandbox(self) -> str:
-        if self.can_allow_check:
+    @cached_property
+    def mode_without_sandbox(self) -> str:
+        """The mode to offer where the sandbox would not work."""
+        table = self._known.tables[self._request.agent]
+        argv = permission_modes.apply_start_mode(table, (), table.unattended_mode)
+        stops = get_adapter(table.key).describe_stops(self.environments[table.key], self._project, argv)
+        if stops and self.can_allow_check:  # the user's settings have switched that mode off
             return EDITS_AND_CHECK
-        return self._known.tables[self._request.agent].unattended_mode or USUAL
+        return table.unattended_mode or USUAL
 
     def _require_confinement(self, environ: Mapping[str, str]) -> None:
         """Add the warning that forbids storing the plan, unless the set-up and the check can be confined."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
 from sot_tui.fleet.planned.warnings import project as warnings
 from sot_tui.work import git, ignored_files
+from sot_tui.work.working_copy import disposable
 from sot_tui.work.working_copy.instruction_files import list_untracked_instructions
 
 if TYPE_CHECKING:
@@ -48,6 +49,8 @@ class LackingFiles:
         self._ignored = list_names(*others) - self._uncommitted
         if self._ignored and (patterns := ignored_files.list_copy_patterns(first.project)):
             self._ignored &= list_names(*others, *(f"--exclude={pattern}" for pattern in patterns))
+        # The set-up installs what lies in a folder such as `.venv`.
+        self._ignored = {name for name in self._ignored if not disposable.is_cache(top, name.partition("/")[0])}
         # Files that are tracked here but missing from the base are lacking too.
         self._uncommitted |= list_names("diff", "--name-only", "--no-renames", "--diff-filter=A", first.base)
         modified = ("diff", "--name-only", "--no-renames", "--diff-filter=M")

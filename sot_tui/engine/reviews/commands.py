@@ -138,7 +138,7 @@ async def _answer_project_question(context: CommandContext, command: AnswerProje
     except (SotError, OSError) as error:
         return command.build_failure(describe_error(error))
     context.get(CheckService).note_project_change()
-    if command.answer and command.answer.check.strip() and command.answer != before.current:
+    if command.try_base and command.answer and command.answer.check.strip() and command.answer != before.current:
         context.get(BaseTrials).start(before.folder, context.origin.pid)
         warnings.append("trying the check on the base")
     done = f"{'Saved' if command.answer else 'Did not change'} the settings of {os.path.basename(command.folder)}"

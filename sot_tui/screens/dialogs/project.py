@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from textual import on, work
@@ -90,9 +91,10 @@ class ProjectDialog(YesNoDialog[bool]):
     AUTO_FOCUS = "#project-back"
     HIDES_UNAVAILABLE_KEYS = True
 
-    def __init__(self, machine_state: MachineState, question: ProjectQuestion) -> None:
+    def __init__(self, machine_state: MachineState, question: ProjectQuestion, *, tries_base: bool = True) -> None:
         super().__init__(machine_state)
         self._question = question
+        self._tries_base = tries_base
         placeholders = {name: placeholder for name, (_, placeholder) in _FIELDS.items()}
         self._drafts = {name: self._open_draft(name, value) for name, value in question.proposed._asdict().items()}
         self._fields = [
@@ -243,6 +245,7 @@ class ProjectDialog(YesNoDialog[bool]):
         when = self._when.selected_key
         choices = (when != "merge", when == "untested") if self._when.is_attached else ()
         command = AnswerProjectQuestion(self._question.folder, answer, *choices)
+        command = replace(command, try_base=self._tries_base)
         outcome = await self.machine_state.client.run_command(command)
         if not outcome.succeeded:
             self._show_error(outcome.message)
@@ -254,7 +257,7 @@ class ProjectDialog(YesNoDialog[bool]):
             self.machine_state.show_command_result(outcome)
             # The engine tries a new check on the base branch. The app owns the worker, because the result comes after
             # this dialog has closed.
-            if answer and answer.check.strip() and answer != self._question.current:
+            if self._tries_base and answer and answer.check.strip() and answer != self._question.current:
                 self.app.run_worker(_report_trial(self.machine_state, self._question.folder), exit_on_error=False)
 
     def _show_error(self, text: str) -> None:
@@ -291,7 +294,8 @@ async def ask_if_due(
     is_setup_open = for_new_worktree and not question.is_setup_approved
     is_check_open = needs_check and not question.is_check_approved
     if question.is_new or is_setup_open or is_check_open or not question.is_teardown_approved:
-        return await screen.push_screen_and_await_result(ProjectDialog(machine, question.prefer(own)))
+        dialog = ProjectDialog(machine, question.prefer(own), tries_base=not needs_check)  # only a plan needs it
+        return await screen.push_screen_and_await_result(dialog)
     return None
 
 

@@ -19,7 +19,6 @@ from sot_tui.fleet.planned.warnings.agents import BROKEN_SANDBOX
 from sot_tui.fleet.planned.warnings.machine import NEEDS_OPEN_DASHBOARD
 from sot_tui.fleet.planned.warnings.project import BASE_FAILS
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution
-from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import OPENING
 from sot_tui.screens.planned import corrections, places, plan_text
 from sot_tui.screens.planned.plan_rows import (
@@ -55,6 +54,8 @@ class PlanDialog(PlanView[str | Unplanned]):
     def __init__(self, machine_state: MachineState, request: PlanTasks, plan: TaskPlan, *, may_be_one: bool) -> None:
         super().__init__(machine_state, request, plan, "One task" if may_be_one else "")
         self._settler = WarningSettler(self)
+        self._is_waiting = False
+        """The user has agreed, and the trial of the base is still running."""
         self._is_changing_machine = False
         """Until the new machine's plan is shown, confirming would start the tasks on the one that the user has left."""
 
@@ -143,8 +144,8 @@ class PlanDialog(PlanView[str | Unplanned]):
     # -- corrections ---------------------------------------------------------------------------------------------------
 
     def _run_job(self, job: Awaitable[None]) -> None:
-        if self.workers.cancel_group(self, _WAITING):  # the user has agreed only to the plan as it was
-            self.show_step("")
+        self.workers.cancel_group(self, _WAITING)  # the user has agreed only to the plan as it was
+        self._set_waiting(is_waiting=False)
         self.run_worker(job, group=OPENING, exit_on_error=False)
 
     def _revise(self, request: PlanTasks) -> None:
@@ -213,7 +214,7 @@ class PlanDialog(PlanView[str | Unplanned]):
         elif warning:
             # The remedy is for the user to apply in a shell. Select the warning, which scrolls the other warnings into
             # view, and preview again in case it has been applied.
-            self._lines.select_key(str(self._rows.index(warning) + 1))
+            self._select_warning(warning)
             self._revise(self.request)
 
     def action_confirm(self) -> None:
@@ -221,18 +222,33 @@ class PlanDialog(PlanView[str | Unplanned]):
         if question := self._settler.find_unasked_question():
             self._run_job(self._settler.settle(question, Solution.ANSWER_QUESTION))
         else:
-            is_waiting = any(worker.group == _WAITING for worker in self.workers)
-            self._run_job(self._store(awaits_base=not is_waiting))
+            self._run_job(self._store(awaits_base=not self._is_waiting))
 
     async def _store_after_trial(self, waiting: TaskPlan) -> None:
         """Store the plan once the trial of its base has ended, unless that has failed."""
-        confirm = key_label_for("confirm", KeyContext.PLAN)
-        self.show_step(f"Trying the base in the sandbox first. {confirm} starts at once")
+        self._set_waiting(is_waiting=True)
         await wait_for_trial(places.find_place(self.machine_state, self.request, waiting).machine, waiting)
-        self.show_step("")
+        self._set_waiting(is_waiting=False)
         await self.preview(self.request)
-        if not any(BASE_FAILS.covers(warning) or BROKEN_SANDBOX.covers(warning) for warning in self.warnings):
+        failures = [
+            warning for warning in self.warnings if BASE_FAILS.covers(warning) or BROKEN_SANDBOX.covers(warning)
+        ]
+        if failures:
+            self._select_warning(failures[0])
+            self.show_step("Nothing has started, because the base has not passed")
+        else:
             await self._store(awaits_base=True)
+
+    def _set_waiting(self, *, is_waiting: bool) -> None:
+        self._is_waiting = is_waiting
+        self.show_step("The tasks start once the base has passed in the sandbox …" if is_waiting else "")
+        self._redraw()
+
+    def _choose_confirm_label(self) -> str:
+        return "Skip the wait" if self._is_waiting else super()._choose_confirm_label()
+
+    def _select_warning(self, warning: PlanWarning) -> None:
+        self._lines.select_key(str(self._rows.index(warning) + 1))
 
     async def _store(self, *, awaits_base: bool) -> None:
         """Store the plan, and close with the first task's id. If the engine refuses, stay open and say why."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import NO_TESTS, describe_skipped_tests
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
 from sot_tui.work import checkout, git
 from sot_tui.work.branches import start_point
 from sot_tui.work.checks import inputs
@@ -17,6 +18,9 @@ from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 if TYPE_CHECKING:
     from sot_tui.work.merges.context import MergeContext
     from sot_tui.work.merges.plan import MergePlan
+
+_CAUSE_CHARS = 100
+"""The plan must have room for the way out too."""
 
 
 def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_confined: bool = False) -> BaseResult:
@@ -38,7 +42,7 @@ def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_
     unconfined = _try_commit(context, work_tree, name, is_confined=False)
     if not unconfined.has_passed:
         return unconfined
-    cause = pick_failure_line(result.output) or result.message
+    cause = sanitize_line(" ".join((pick_failure_line(result.output) or result.message).split()), _CAUSE_CHARS)
     return result._replace(message=f"{name} passes only outside the sandbox: {cause}", needs_users_rights=True)
 
 
@@ -72,4 +76,4 @@ def _check(context: MergeContext, plan: MergePlan, name: str) -> BaseResult:
         return BaseResult(has_passed=True, message=f"{NO_TESTS} on {name}", has_no_tests=True)
     passed_trees.record_pass(plan, tree)
     skipped = describe_skipped_tests(evidence.skipped) or "no tests reported as skipped"
-    return BaseResult(has_passed=True, message=f"The check passes on {name}, with {skipped}")
+    return BaseResult(has_passed=True, message=f"The check passes on {name}, with {skipped}", skipped=evidence.skipped)

@@ -87,5 +87,6 @@ class BaseResult(NamedTuple):
     """What a failure printed."""
     has_no_tests: bool = False
     """Nothing has failed, so `has_passed` is set, but the user is not told of a pass."""
+    skipped: int = 0
     needs_users_rights: bool = False
     """It has failed confined, and passed otherwise."""

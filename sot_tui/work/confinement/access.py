@@ -7,6 +7,8 @@ import os
 from sot_tui.base.light_typing import NamedTuple
 
 CANNOT_CONFINE = "A sandboxed task's set-up and check cannot be confined here"
+START_ATTEMPTS = 3
+"""The confinement does not start if a file or socket that it is to hide has vanished since it was listed."""
 
 
 class GitFolder(NamedTuple):

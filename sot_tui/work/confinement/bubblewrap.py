@@ -124,12 +124,27 @@ def _substitute(folder: GitFolder, stand_in: str) -> Iterator[_Mount]:
 
 
 def _list_sockets() -> Iterator[str]:
-    # A socket keeps the name under which it was created, and ssh renames its own. So whole folders are searched.
-    for folder in set(map(os.path.realpath, procfs.list_unix_socket_folders())):
-        names = []
+    names_by_folder: dict[str, set[str]] = {}
+    for folder, name in map(os.path.split, procfs.list_unix_sockets()):
+        names_by_folder.setdefault(os.path.realpath(folder), set()).add(name)
+    for folder, names in names_by_folder.items():
+        # A socket is listed by the name under which it was created, and ssh renames its own.
         with suppress(OSError):
-            names = os.listdir(folder)
-        yield from filter(_is_socket, (os.path.join(folder, name) for name in names))
+            names.update(os.listdir(folder))
+        if not _is_closed_to_confined_root(folder):
+            yield from filter(_is_socket, (os.path.join(folder, name) for name in names))
+
+
+def _is_closed_to_confined_root(folder: str) -> bool:
+    """Return whether only root's privileges lead into a folder. Bubblewrap drops them before it could cover a file."""
+    while os.geteuid() == 0 and folder != "/":
+        with suppress(OSError):
+            status = os.stat(folder)
+            is_in_group = status.st_gid in {os.getegid(), *os.getgroups()}
+            if status.st_uid and not status.st_mode & (stat.S_IXGRP if is_in_group else stat.S_IXOTH):
+                return True
+        folder = os.path.dirname(folder)
+    return False
 
 
 def _is_socket(path: str) -> bool:

@@ -11,7 +11,7 @@ from sot_tui.agents.sandboxes import caches
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, side_folders
-from sot_tui.work.confinement.access import CANNOT_CONFINE, Access, GitFolder, is_inside
+from sot_tui.work.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access, GitFolder, is_inside
 from sot_tui.work.working_copy import disposable
 
 if TYPE_CHECKING:
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 type Runner = Callable[[tuple[str, ...], dict[str, str]], int]
 """Runs a command line with an environment, and returns the exit code."""
 
-_ATTEMPTS = 3
 _RECORD_START = ': > "$TMPDIR/.started" && exec "$@"'
 _LOADER_PREFIXES = ("LD_", "DYLD_", "GCONV_")
 """These variables can name a task's libraries, which the confining program itself must not load."""
@@ -76,8 +75,7 @@ class Confinement(CommandRights):
         outer = {name: value for name, value in environ.items() if not name.startswith(_LOADER_PREFIXES)}
         loader_settings = [f"{name}={environ[name]}" for name in environ.keys() - outer.keys()]
         command = ("/bin/sh", "-c", _RECORD_START, "sh", "/usr/bin/env", *loader_settings, *argv)
-        # The confinement does not start if a file or socket that it is to hide has vanished since it was listed.
-        for _ in range(_ATTEMPTS):
+        for _ in range(START_ATTEMPTS):
             side_folders.delete_path(self._staging)
             access = self._describe_access(environ)._replace(has_network=has_network)
             code = runner((*self._system.build_prefix(access, environ), *command), outer)

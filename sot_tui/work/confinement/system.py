@@ -5,13 +5,14 @@ from __future__ import annotations
 import os
 import socket
 import sys
+from contextlib import suppress
 from tempfile import TemporaryDirectory
 
 from sot_tui.agents.sandboxes.interface import run_trial
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work.confinement import bubblewrap, seatbelt
-from sot_tui.work.confinement.access import CANNOT_CONFINE, Access
+from sot_tui.work.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -51,7 +52,7 @@ class SystemConfinement:
         self._backend = seatbelt if self._is_mac else bubblewrap
         try:
             self.program: str = self._backend.find_program(environ)
-            self._judge(self._probe(environ))
+            self._judge(self._probe_patiently(environ))
         except (SotError, OSError) as error:
             raise RefusedError(f"{CANNOT_CONFINE}: {describe_error(error)}") from error
 
@@ -68,6 +69,12 @@ class SystemConfinement:
         os.makedirs(access.temporary)
         prefix: list[str] = self._backend.build_prefix(self.program, access, environ)
         return prefix
+
+    def _probe_patiently(self, environ: Mapping[str, str]) -> list[str]:
+        for _ in range(START_ATTEMPTS - 1):
+            with suppress(RefusedError):
+                return self._probe(environ)
+        return self._probe(environ)
 
     def _probe(self, environ: Mapping[str, str]) -> list[str]:
         # Not $TMPDIR, which on a Mac is too long for a socket's path.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from functools import cached_property
 
 from sot_tui.base.clock import format_age
@@ -176,6 +177,8 @@ class ScratchCommands:
         scratch.add_ignored_files_and_submodules()
         if not settings.setup:
             return StepOutcome(_SETUP)
+        if re.search(r"\buv\b", settings.setup):
+            scratch.touch_python_manifests()
         outcome = self._run_setup_command()
         if outcome.code and settings.generated and not scratch.is_new:  # it may work only in a new worktree
             self._tear_down()

@@ -221,6 +221,13 @@ class ScratchWorktree:
             raise RefusedError(f"The scratch copy could not be prepared: {errors[0]}")
         self.check_out_submodules()
 
+    def touch_python_manifests(self) -> None:
+        """Make uv build the project again. It goes by these files' times, and would not restore a C extension."""
+        names = self.read_git_output("ls-files", "-z", "--", ":(glob)**/pyproject.toml").split("\0")
+        for name in filter(None, names):
+            with suppress(FileNotFoundError):  # as in a sparse checkout
+                os.utime(f"{self.path}/{name}", follow_symlinks=False)
+
     def delete_copied_files(self) -> None:
         """Delete the copies of the user's ignored files, which may hold secrets."""
         for name in disposable.read_record(self._git_folder):

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.permission_modes import SANDBOX
 from sot_tui.base.clock import is_within
+from sot_tui.base.git.check import describe_skipped_tests
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
@@ -77,7 +78,8 @@ async def examine_base(
     if trial.result.has_no_tests:
         return BaseReport(f"{name}, whose check runs no tests", warnings, base.subject)
     if trial.result.has_passed:
-        return BaseReport(f"{name}, which passes its check", warnings, base.subject)
+        skipped = f" with {describe_skipped_tests(trial.result.skipped)}" if trial.result.skipped else ""
+        return BaseReport(f"{name}, which passes its check{skipped}", warnings, base.subject)
     failure = project_warnings.warn_of_failing_base(trial.result.message, trial.result.output)
     return BaseReport(f"{name}, which has not passed its check", (failure, *warnings), base.subject)
 

@@ -9,7 +9,7 @@ from sot_tui.base.program import shell_quote
 from sot_tui.fleet.planned.agents import name_agent
 from sot_tui.fleet.planned.warnings.values import PlanWarning, Solution, WarningKind
 
-_WITHOUT_SANDBOX = "in which the set-up and the check have your rights"
+_WITHOUT_SANDBOX = "whose checks have your rights"
 
 
 class _ModeKind(WarningKind):
@@ -81,7 +81,7 @@ def warn_of_missing_confinement(error: str, other_mode: str) -> PlanWarning:
 
 
 def warn_of_base_that_needs_users_rights(message: str, output: tuple[str, ...], other_mode: str) -> PlanWarning:
-    remedy = "Let the set-up make all downloads, and the tests use no service or folder of yours"
+    remedy = "Make it work without the network and your services"
     return PlanWarning(BROKEN_SANDBOX.topic, message.rstrip("."), remedy, output=output, mode=other_mode)
 
 

@@ -39,7 +39,9 @@ def settle_project_before_sending(home: CommHome, folder: str, machine: str) -> 
     if not ask(f"Use these settings in this project's worktrees, here and on {machine}?"):
         return None
     answer = encode_value(question.proposed)
-    connect_or_start_service(home).run_command("save_project_settings", folder=question.folder, answer=answer)
+    connect_or_start_service(home).run_command(
+        "save_project_settings", folder=question.folder, answer=answer, try_base=False
+    )
     return question.proposed
 
 
@@ -93,4 +95,4 @@ def _ask_and_save(connection: PlanConnection, folder: str, recipe: ProjectRecipe
 
 
 def _save(connection: PlanConnection, folder: str, recipe: ProjectRecipe) -> None:
-    connection.engine.run_command("save_project_settings", folder=folder, answer=encode_value(recipe))
+    connection.engine.run_command("save_project_settings", folder=folder, answer=encode_value(recipe), try_base=False)
