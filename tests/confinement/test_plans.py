@@ -4,10 +4,12 @@ import asyncio
 import json
 import os
 from dataclasses import replace
+from pathlib import Path
 
 import pexpect
 import pytest
 
+from sot_tui.base import paths
 from sot_tui.engine.client import CountTrials, PlanTasks, TrialCount
 from sot_tui.fleet.planned.warnings.agents import warn_of_base_that_needs_users_rights
 from sot_tui.screens.planned import trials
@@ -79,6 +81,7 @@ def test_check_that_is_approved_for_a_sandboxed_plan_first_runs_confined(night, 
         shell.expect("Use these settings")
         shell.sendline("y")
         shell.expect("passes its check with 2 tests skipped.*Planned 1 task")
+    assert "trying the check on the base" not in Path(paths.events_log_path(os.environ)).read_text()
     assert not (machine.home / "escaped").exists()
 
 
