@@ -76,7 +76,10 @@ def test_base_that_passes_only_with_the_users_rights_starts_no_sandboxed_task(ni
 @pytest.mark.e2e
 @pytest.mark.needs("bwrap")
 def test_check_that_is_approved_for_a_sandboxed_plan_first_runs_confined(night, machine):
-    git(night.project, "config", "sot-tui.check", "touch ~/escaped; echo '3 passed, 2 skipped in 0.1s'")
+    git(night.project, "config", "--remove-section", "sot-tui")
+    (night.project / "Makefile").write_text("test:\n\t-touch ~/escaped\n\t@echo '3 passed, 2 skipped in 0.1s'\n")
+    git(night.project, "add", "Makefile")
+    git(night.project, "commit", "-qm", "Add the tests")
     with plan_in_shell(night, "--mode sandbox") as shell:
         shell.expect("Use these settings")
         shell.sendline("y")

@@ -11,6 +11,7 @@ from dataclasses import replace
 import pytest
 
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.talk import trusted_program
 from sot_tui.engine.terminals import sandboxing
 from tests.planned.stand_ins import commit, git, make_repository
 from tests.support import git_3
@@ -76,6 +77,8 @@ class Task:
 def task(request, tmp_path, monkeypatch):
     if request.param == "git 3":
         git_3.use_or_skip(monkeypatch)
+    # The gate installs its newest git in the temporary folder, where no program is trusted.
+    monkeypatch.setattr(trusted_program, "build_trusted_path", lambda environ, _writable: environ["PATH"])
     return Task(tmp_path / "Ann's [a=b]")
 
 
