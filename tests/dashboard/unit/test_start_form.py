@@ -89,7 +89,7 @@ def create_screen(question=None):
 
 @pytest.fixture
 def _without_dialogs(monkeypatch):
-    monkeypatch.setattr(project, "ProjectDialog", lambda *_: None)
+    monkeypatch.setattr(project, "ProjectDialog", lambda *_, **__: None)
     monkeypatch.setattr(starter, "ChoiceDialog", lambda *_, **__: None)
 
 
