@@ -42,8 +42,10 @@ def try_base(context: MergeContext, folder: str, base: str | None = None, *, is_
     unconfined = _try_commit(context, work_tree, name, is_confined=False)
     if not unconfined.has_passed:
         return unconfined
-    cause = sanitize_line(" ".join((pick_failure_line(result.output) or result.message).split()), _CAUSE_CHARS)
-    return result._replace(message=f"{name} passes only outside the sandbox: {cause}", needs_users_rights=True)
+    message = f"{name} passes only outside the sandbox"
+    if cause := " ".join(pick_failure_line(result.output).split()):
+        message += f": {sanitize_line(cause, _CAUSE_CHARS)}"
+    return result._replace(message=message, needs_users_rights=True)
 
 
 def _try_commit(context: MergeContext, work_tree: checkout.Checkout, name: str, *, is_confined: bool) -> BaseResult:

@@ -17,8 +17,8 @@ PHASES = {
     "planned": ("gifts", "wrap", "audit"),
     "working": ("labels",),
     "checking": ("cart",),
-    "needs_you": ("prices", "broken", "prune", "slow-run-sh"),
-    "to_review": ("vat", "rounding"),
+    "needs_you": ("prices", "broken", "prune", "slow-run-sh", "rounding"),
+    "to_review": ("vat",),
     "accepted": ("coupons",),
     "landing": ("ship",),
 }

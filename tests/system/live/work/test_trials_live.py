@@ -1,6 +1,5 @@
 """Real agents on trial, with a toolchain's cache, from a package's folder, and at their first screens."""
 
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -49,7 +48,7 @@ def test_task_in_a_package_commits_and_has_a_cache_that_goes_with_it(machine, su
     (package / "job").write_text('mkdir "$GOCACHE" && printf %s "$GOCACHE" > ../used\ntouch "$GOCACHE/../../escaped"')
     git(package, "add", ".")
     git(package, "commit", "-qm", "Add a package")
-    night.set_check(f'test "$GOCACHE" = "{os.environ.get("GOCACHE", "")}"')
+    night.set_check('test ! -e used || test "$GOCACHE" != "$(cat used)"')  # the check has another cache
     apis[agent].script = [run_in(agent, line) for line in ("sh job", "git add ../used", "git commit -m Mine")]
     machine.start()
     night.plan_list("- job0", "--mode", "sandbox", "--agent", agent, project=package)
