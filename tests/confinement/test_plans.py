@@ -11,7 +11,7 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.engine.client import CountTrials, PlanTasks, TrialCount
-from sot_tui.fleet.planned.warnings.agents import warn_of_base_that_needs_users_rights
+from sot_tui.fleet.planned.warnings.agents import warn_of_unconfinable_commands
 from sot_tui.screens.planned import trials
 from sot_tui.screens.planned.plan_dialog import PlanDialog
 from sot_tui.work.working_copy import question
@@ -162,7 +162,7 @@ async def test_dashboard_starts_the_plan_after_the_trial_or_at_a_second_key(is_p
 
 @pytest.mark.shorten(trials, POLL_SECS=0.05)
 async def test_dashboard_stays_open_for_a_base_that_needs_the_users_rights_and_offers_a_mode():
-    engine = WaitingPlan(warn_of_base_that_needs_users_rights("main passes only outside the sandbox", (), "auto"))
+    engine = WaitingPlan(warn_of_unconfinable_commands("main passes only outside the sandbox", "auto"))
     async with open_scene(engine.scene, (160, 40)) as opened:
         dialog = await engine.confirm(opened)
         engine.has_ended.set()

@@ -153,7 +153,7 @@ class AgentChoice:
         try:
             _try_confinement(tuple(environ.items()), self._trial_period)
         except RefusedError as error:
-            self.warnings.append(warnings.warn_of_missing_confinement(error.message, self.mode_without_sandbox))
+            self.warnings.append(warnings.warn_of_unconfinable_commands(error.message, self.mode_without_sandbox))
 
     @property
     def _trial_period(self) -> int:

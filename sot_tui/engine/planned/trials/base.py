@@ -69,8 +69,8 @@ async def examine_base(
         description = f"{name}, whose {'check' if base.has_check else 'set-up'} is running"
         return BaseReport(description, warnings, base.subject, is_on_trial=True, holds_plan=holds_plan)
     if trial.result.needs_users_rights:
-        refusal = agent_warnings.warn_of_base_that_needs_users_rights(
-            trial.result.message, trial.result.output, choice.mode_without_sandbox
+        refusal = agent_warnings.warn_of_unconfinable_commands(
+            trial.result.message, choice.mode_without_sandbox, trial.result.output
         )
         return BaseReport(f"{name}, which does not pass in the sandbox", (refusal, *warnings), base.subject)
     if trial.result.has_passed and not base.has_check:

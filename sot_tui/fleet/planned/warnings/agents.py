@@ -76,13 +76,9 @@ def warn_of_broken_sandbox(name: str, error: str, other_mode: str) -> PlanWarnin
     return PlanWarning(BROKEN_SANDBOX.topic, problem, "Fix that", mode=other_mode)
 
 
-def warn_of_missing_confinement(error: str, other_mode: str) -> PlanWarning:
-    return PlanWarning(BROKEN_SANDBOX.topic, error.rstrip("."), "Fix that", mode=other_mode)
-
-
-def warn_of_base_that_needs_users_rights(message: str, output: tuple[str, ...], other_mode: str) -> PlanWarning:
-    remedy = "Make it work without the network and your services"
-    return PlanWarning(BROKEN_SANDBOX.topic, message.rstrip("."), remedy, output=output, mode=other_mode)
+def warn_of_unconfinable_commands(problem: str, other_mode: str, output: tuple[str, ...] = ()) -> PlanWarning:
+    """There is no confinement, or the base passes only without it."""
+    return PlanWarning(BROKEN_SANDBOX.topic, problem.rstrip("."), "Fix that", output=output, mode=other_mode)
 
 
 def warn_of_unreadable_issue(number: int) -> PlanWarning:
