@@ -171,6 +171,11 @@ def home_folder(environ: Mapping[str, str]) -> str:
     return environ.get("HOME") or _home_from_passwd()
 
 
+def is_inside(path: str, folder: str) -> bool:
+    """Return whether an absolute path is `folder` or lies below it. Links are not resolved."""
+    return f"{path}/".startswith(f"{folder.rstrip('/')}/")
+
+
 def abbreviate_home(path: str, home: str) -> str:
     """Replace a leading `home` folder in `path` with `~`. An empty `home` changes nothing."""
     return "~" + path.removeprefix(home) if home and f"{path}/".startswith(f"{home}/") else path

@@ -63,8 +63,7 @@ def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_sibling
     if definition in catalog.PROTOCOL_AGENTS:  # we approve only their commands
         points += [briefing.READ_MAIL.format(program=program), briefing.describe_how_to_run(definition)]
     points.append(briefing.RIGHTS)
-    sandbox = get_adapter(task.agent).load_sandbox()
-    if sandbox and sandbox.is_in(task.arguments):
+    if sandbox := get_adapter(task.agent).find_sandbox(task.arguments):
         points += [sandbox.advice, _OLD_PACKAGES]
     return briefing.format_briefing(_OPENING.format(name=task.listed_as), points)
 

@@ -118,7 +118,7 @@ def is_set_by(environ: Mapping[str, str], name: str, *records: str) -> bool:
 
 
 def _is_inside_folder(path: str, folder: str) -> bool:
-    return path.startswith("/") and f"{os.path.realpath(path)}/".startswith(f"{os.path.realpath(folder).rstrip('/')}/")
+    return path.startswith("/") and paths.is_inside(os.path.realpath(path), os.path.realpath(folder))
 
 
 def holds_home(folder: str) -> bool:

@@ -287,7 +287,7 @@ def find_removal_blocker(state: WorktreeState, cwd: str, *, named: bool, ignored
         return f"its status could not be read: {state.error or 'git did not say'}"
     if state.live:
         return f"@{state.live[0]} is running there"
-    if _is_inside_folder(cwd, tree.path):
+    if paths.is_inside(os.path.realpath(cwd), os.path.realpath(tree.path)):
         return "this command is running in it"
     if state.operation:
         return f"{state.operation} is in progress there"
@@ -354,9 +354,3 @@ def _describe_unsaved_work(state: WorktreeState, changes: UncommittedFileCounts,
         noun = "paths" if blocking > 1 else "path"
         return f"{blocking} ignored {noun} would be deleted; --ignored allows that{names}"
     return ""
-
-
-def _is_inside_folder(path: str, folder: str) -> bool:
-    path = os.path.realpath(path)
-    folder = os.path.realpath(folder)
-    return path == folder or path.startswith(folder.rstrip("/") + "/")

@@ -159,6 +159,11 @@ class AgentAdapter:
         """Return its own sandbox, if it has one in which a planned task can work without asking."""
         return None
 
+    def find_sandbox(self, arguments: Argv) -> AgentSandbox | None:
+        """Return its sandbox if these arguments start it in there."""
+        sandbox = self.load_sandbox()
+        return sandbox if sandbox and sandbox.is_in(arguments) else None
+
     def prove_deprecated_options(self, environ: Mapping[str, str]) -> str:
         """Try the deprecated options that we still need, and describe the result. Raises RefusedError or OSError."""
         return ""

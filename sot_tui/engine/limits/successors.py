@@ -103,7 +103,7 @@ class HandOverService:
         """Begin a hand-over, and return a sentence that says so."""
         async with self._request_lock:
             plan = await self.plan(command.row, command.caller_pid)
-            (row, agent) = self._find(command.row)
+            row, agent = self._find(command.row)
             if _is_sandboxed(row) and not get_adapter(command.agent).load_sandbox():
                 raise RefusedError(f"This work runs in a sandbox, and '{command.agent}' has none")
             if command.agent not in plan.successors:
@@ -348,8 +348,7 @@ class HandOverService:
 
 
 def _is_sandboxed(row: Row) -> bool:
-    sandbox = get_adapter(row.agent).load_sandbox()
-    return sandbox is not None and sandbox.is_in(row.arguments)
+    return get_adapter(row.agent).find_sandbox(row.arguments) is not None
 
 
 def _try_sandbox(home: CommHome, environ: Mapping[str, str], folder: str, agent: str) -> Argv:

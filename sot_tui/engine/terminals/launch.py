@@ -243,8 +243,7 @@ def _build_setup_arguments(
 
 
 def _find_sandbox(row: Row) -> AgentSandbox | None:
-    sandbox = get_adapter(row.agent).load_sandbox()
-    return sandbox if sandbox and sandbox.is_in(row.arguments) else None
+    return get_adapter(row.agent).find_sandbox(row.arguments)
 
 
 def _find_sandbox_place(row: Row) -> SandboxPlace:

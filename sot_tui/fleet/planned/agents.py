@@ -68,8 +68,7 @@ def runs_like(task: PlannedTask, agent: TaskAgent) -> bool:
     """Return whether a task has this agent and its permission mode. Other arguments, such as a model, may differ."""
     if task.agent != agent.key:
         return False
-    sandbox = get_adapter(agent.key).load_sandbox()
-    is_sandboxed = sandbox is not None and sandbox.is_in(task.arguments)
+    is_sandboxed = get_adapter(agent.key).find_sandbox(task.arguments) is not None
     if is_sandboxed or agent.mode == SANDBOX:
         return is_sandboxed and agent.mode == SANDBOX
     if agent.mode == EDITS_AND_CHECK and not task.allowed_check:

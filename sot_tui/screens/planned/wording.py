@@ -39,9 +39,8 @@ def format_planned_task(task: PlannedTask, now: float) -> Content:
     if task.when.kind == IN_TURN and task.note in {"", "next"}:
         wait += ": only a few agents work at a time"
     choices = ["In a new worktree" if task.has_worktree else "In its folder", name_agents_of_task(task)]
-    sandbox = get_adapter(task.agent).load_sandbox()
     # The sandbox's own arguments are shown as one word.
-    if sandbox and sandbox.is_in(task.arguments):
+    if sandbox := get_adapter(task.agent).find_sandbox(task.arguments):
         choices += ("sandbox", shlex.join(sandbox.remove_all(task.arguments)))
     else:
         choices.append(shlex.join(task.arguments))

@@ -34,7 +34,3 @@ class Access(NamedTuple):
     @property
     def temporary(self) -> str:
         return os.path.join(self.staging, "tmp")
-
-
-def is_inside(path: str, folder: str) -> bool:
-    return f"{path}/".startswith(f"{folder}/")

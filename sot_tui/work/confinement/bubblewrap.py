@@ -18,7 +18,6 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_backends import procfs
-from sot_tui.work.confinement.access import is_inside
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -64,7 +63,7 @@ def build_prefix(program: str, access: Access, environ: Mapping[str, str]) -> li
     mounts = [_Mount("--bind", TEMPORARY_FOLDER, access.temporary)]
     mounts += (_Mount("--tmpfs", folder) for folder in emptied)
     for path in _list_needed_paths(environ):
-        if any(path != folder and is_inside(path, folder) for folder in ("/dev", TEMPORARY_FOLDER, *emptied)):
+        if any(path != folder and paths.is_inside(path, folder) for folder in ("/dev", TEMPORARY_FOLDER, *emptied)):
             mounts.append(_Mount("--ro-bind-try", path, path))
     mounts += map(_hide, access.hidden)
     mounts += (_Mount("--ro-bind-try", path, path) for path in access.read_only)
@@ -155,7 +154,7 @@ def _is_socket(path: str) -> bool:
 
 def _is_visible(path: str, mounts: list[_Mount]) -> bool:
     """Return whether the command would find the machine's own file at `path`."""
-    covering = [mount for mount in mounts if is_inside(path, mount.target)]
+    covering = [mount for mount in mounts if paths.is_inside(path, mount.target)]
     if covering:
         return covering[-1].source == covering[-1].target
-    return not is_inside(path, "/dev")
+    return not paths.is_inside(path, "/dev")

@@ -10,8 +10,9 @@ from sot_tui.agents.denied_paths import list_denied_paths
 from sot_tui.agents.sandboxes import caches
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.paths import is_inside
 from sot_tui.work import git, side_folders
-from sot_tui.work.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access, GitFolder, is_inside
+from sot_tui.work.confinement.access import CANNOT_CONFINE, START_ATTEMPTS, Access, GitFolder
 from sot_tui.work.working_copy import disposable
 
 if TYPE_CHECKING:

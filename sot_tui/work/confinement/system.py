@@ -52,11 +52,11 @@ class SystemConfinement:
         self._backend = seatbelt if self._is_mac else bubblewrap
         try:
             self.program: str = self._backend.find_program(environ)
-            self._judge(self._probe_patiently(environ))
+            self._require_expected_abilities(self._probe_with_retries(environ))
         except (SotError, OSError) as error:
             raise RefusedError(f"{CANNOT_CONFINE}: {describe_error(error)}") from error
 
-    def _judge(self, abilities: list[str]) -> None:
+    def _require_expected_abilities(self, abilities: list[str]) -> None:
         for ability in abilities:
             if ability not in _MUST_WORK:
                 raise RefusedError(f"under {self.program}, a command could {ability}")
@@ -70,7 +70,7 @@ class SystemConfinement:
         prefix: list[str] = self._backend.build_prefix(self.program, access, environ)
         return prefix
 
-    def _probe_patiently(self, environ: Mapping[str, str]) -> list[str]:
+    def _probe_with_retries(self, environ: Mapping[str, str]) -> list[str]:
         for _ in range(START_ATTEMPTS - 1):
             with suppress(RefusedError):
                 return self._probe(environ)

@@ -58,10 +58,9 @@ def warn_of_unknown_result(task: PlannedTask, error: str) -> PlanWarning:
 def warn_of_failed_check(
     task: PlannedTask, check: str | None, error: str, output: tuple[str, ...], *, base_fails: bool
 ) -> PlanWarning:
-    sandbox = get_adapter(task.agent).load_sandbox()
     if base_fails:
         remedy = "It failed without the agent too, so fix that first"
-    elif sandbox and sandbox.is_in(task.arguments):
+    elif sandbox := get_adapter(task.agent).find_sandbox(task.arguments):
         remedy = sandbox.way_out
     else:
         remedy = "Check the agent's own settings, or choose another mode"

@@ -53,14 +53,14 @@ def store_plan(connection: PlanConnection, fields: Mapping[str, object], machine
         print_stderr(f"Trying the base in the sandbox first.{way_out}")
     while plan.is_waiting:
         waiting = plan
-        has_patience = True
+        skips_wait = False
         if may_ask:
-            has_patience = _wait_for_answer(connection, waiting) is None
+            skips_wait = _wait_for_answer(connection, waiting) is not None
         else:
             _wait_for_trial(connection, waiting)
         connection.renew()
         print_news(waiting, connection.plan(fields, preview=True), machine)
-        plan = connection.plan(fields, awaits_base=has_patience)
+        plan = connection.plan(fields, awaits_base=not skips_wait)
     return plan
 
 
