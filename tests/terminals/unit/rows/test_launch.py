@@ -267,7 +267,7 @@ def test_real_path_of_our_worktree_is_trusted_if_it_is_reached_through_a_link(en
     monkeypatch.setattr(
         launch,
         "get_adapter",
-        lambda _: SimpleNamespace(load_sandbox=lambda: None, pass_on_trust=lambda *args: args[-1]),
+        lambda _: SimpleNamespace(find_sandbox=lambda _: None, pass_on_trust=lambda *args: args[-1]),
     )
     assert tree in plan(environ, replace(row_of("claude"), root=str(tmp_path / "link"))).argv
 
