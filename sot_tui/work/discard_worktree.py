@@ -26,9 +26,9 @@ _UNCOMMITTED_SUBJECT = "Save the uncommitted files of a discarded worktree"
 
 
 def describe_nested_repository(tree: Worktree) -> str:
-    """Name a repository inside the worktree, or return "".
+    """Name a repository among the worktree's uncommitted files, or return "".
 
-    Git would commit none of its files, so they would be lost.
+    Git would commit none of its files, so a restore could not bring it back.
     """
     try:
         nested = [name for name in uncommitted.read_uncommitted_files(tree.path).names if name.endswith("/")]

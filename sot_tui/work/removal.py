@@ -18,7 +18,7 @@ from sot_tui.comm import registry
 from sot_tui.work import discard_worktree, git, remove_worktree, side_folders, worktrees
 from sot_tui.work.outcomes import judging, lost_folders, recording, unrecorded
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
-from sot_tui.work.working_copy import shared_changes, teardown
+from sot_tui.work.working_copy import nested_repositories, shared_changes, teardown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -75,6 +75,7 @@ def find_reason_to_keep(repo: Repository, state: WorktreeState, terms: RemovalTe
         or _find_reason_in_status(repo, state, terms)
         or _find_dependent_worktree(repo, state, terms)
         or remove_worktree.find_hidden_reason_to_keep_worktree(tree.path, terms.ending_rows)
+        or nested_repositories.describe_unsaved_work(tree.path, repo.main.path, tree.head)
         or (discard_worktree.describe_nested_repository(tree) if terms.discards else "")
         or shared_changes.find_reason_to_keep(repo.main.path, tree.path)
         or teardown.find_blocker(tree.path, terms.consent.teardown)

@@ -20,6 +20,7 @@ from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, side_folders, worktrees
 from sot_tui.work.outcomes.turn_refs import LASTING_REFS
+from sot_tui.work.working_copy import nested_repositories
 from sot_tui.work.working_copy.disposable import find_files_blocking_removal
 
 if TYPE_CHECKING:
@@ -206,6 +207,8 @@ class WorktreeJournal:
             return ""
         if os.path.islink(self.folder) or os.path.isdir(f"{self.folder}/.git"):
             return "something else is in its place"
+        if nested := nested_repositories.describe_unsaved_work(self.folder, self._top, entry.commit):
+            return nested
         changed, untracked = self._compare_folder_with_commit(entry.commit)
         began_ns = os.stat(self.path).st_mtime_ns
         if entry.operation == CREATION:  # git may have been killed before it wrote anything to a file
