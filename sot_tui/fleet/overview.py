@@ -162,14 +162,7 @@ class AgentListEntry(NamedTuple):
     def awaits_decision(self) -> bool:
         """Whether it is a task whose move is the user's, and which they have not put aside or accepted as it is."""
         is_users_move = self.task_status is not None and self.task_status.phase in {Phase.NEEDS_YOU, Phase.TO_REVIEW}
-        return (is_users_move and self.sort_key.section <= AgentListSection.REVIEW) or self.has_unread_resolution
-
-    @property
-    def has_unread_resolution(self) -> bool:
-        """Whether it is an accepted task whose agent has resolved a conflict since the user last decided."""
-        is_accepted = self.task_status is not None and self.task_status.phase is Phase.ACCEPTED
-        decision = self.agent.decision
-        return is_accepted and decision is not None and decision.has_unread_resolution and not self.mark.accepted
+        return is_users_move and self.sort_key.section <= AgentListSection.REVIEW
 
     @property
     def is_blocked(self) -> bool:

@@ -156,7 +156,7 @@ _ACTIONS = (
         "merge",
         ("M",),
         "merge",
-        "Commit in a main checkout, merge its branch or all marked ones, or open a pull request. Asks first.",
+        "Commit in a main checkout, merge the accepted tasks or this branch, or open a pull request. Asks first.",
         writes=True,
     ),
     UserAction(
@@ -233,9 +233,7 @@ _ACTIONS = (
     UserAction(KeyContext.AGENTS, "history", ("h",), "history", "Search all conversations, and resume or fork one."),
     UserAction(KeyContext.AGENTS, "review", ("asterisk",), "", _REVIEW, writes=True, gives_way=True),
     UserAction(KeyContext.AGENTS, "finished_work", ("W",), "", "Show the work that was finished today and this week."),
-    UserAction(
-        KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to act on several. Accepts finished work."
-    ),
+    UserAction(KeyContext.AGENTS, "mark", ("plus",), "mark", "Mark or unmark it, to act on several."),
     UserAction(
         KeyContext.AGENTS, "rename", ("N",), "rename", "Give it a name and a note that only you see.", writes=True
     ),
@@ -836,6 +834,7 @@ _ACTIONS = (
     UserAction(KeyContext.MERGE_QUEUE, "end", ("x",), "cancel", "Cancel this merge, and stop its check."),
     UserAction(KeyContext.MERGE_QUEUE, "cancel_all", ("X",), "cancel all", "Cancel every unfinished merge."),
     UserAction(KeyContext.MERGE_QUEUE, "merge", ("M",), "try again", "Plan this merge again."),
+    UserAction(KeyContext.MERGE_QUEUE, "changes", ("f",), "changes", "Read this task's changes.", gives_way=True),
     UserAction(
         KeyContext.MERGE_QUEUE,
         "undo",

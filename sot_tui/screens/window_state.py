@@ -109,8 +109,6 @@ class DashboardState:
     """The setup steps offered on first start, each with its action, and the verb and object after its key."""
     marked: set[str] = field(default_factory=set)
     """Identities of the agents that the user has marked for the wall or for a message."""
-    marked_versions: dict[str, str] = field(default_factory=dict)
-    """For each marked agent with finished work, the version of that work. The mark ends when the version changes."""
     decisions_being_sent: dict[str, asyncio.Task[None]] = field(default_factory=dict)
     """By agent identity: the task that is sending an acceptance, or its withdrawal, to the engine."""
     on_marks: Callable[[], object] = lambda: None

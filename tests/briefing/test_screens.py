@@ -20,6 +20,7 @@ from tests.lifecycle.test_waits import ENTRY, read
 from tests.planned.stand_ins import NOW
 from tests.planned.test_task_dialogs import AGENT, PLAN, REQUEST, make_scene
 from tests.support.screens.merge_scene import MergeScene, preview
+from tests.support.screens.merging import plan_together
 from tests.support.screens.pilot import patient_pilot
 from tests.support.screens.scenes import open_scene, press
 
@@ -74,15 +75,15 @@ async def test_plan_offers_the_check_only_if_the_engine_can_allow_it(can_allow):
         assert (EDITS_AND_CHECK in list_modes(dialog.request, dialog.plan)) is can_allow
 
 
-@pytest.mark.parametrize("keys", [("M",), ("plus", "down", "plus", "M")])
-async def test_merge_plan_shows_the_headline(keys):
+@pytest.mark.parametrize("names", [["tax"], ["tax", "coupons"]])
+async def test_merge_plan_shows_the_headline(names):
     async def plan(command):
         return MergePreviews(tuple(replace(preview(key), headline="cents are kept") for key in command.agents))
 
     scene = MergeScene()
     scene.answers[PreviewMerges] = plan
     async with open_scene(scene) as opened:
-        await press(opened, *keys)
+        await plan_together(opened, [f"row:shop-wt-{name}" for name in names])
         await opened.until(lambda: "cents are kept" in opened.screen_text())
 
 

@@ -4,7 +4,7 @@ The release's own daemons wrote the home during a day that ends with a power cut
 (`task_agent.py`). `sot-tui setup` had run for Claude Code, Codex, Gemini CLI and Copilot CLI. In the project `shop`:
 
 * `login` has landed, `banner` is rejected, and `footer` has passed. `coupons` has been shown, and is not committed.
-* `tax` was accepted, and has then resolved a conflict with `login`.
+* `tax` was accepted, and has then resolved a conflict with `login`. That release kept it accepted.
 * `~/night.md` ran on the server atlas, whose home is `~/atlas`. `stock` has landed here, and `ship` is on offer.
 * Two agents share the main checkout, where `notes.txt` is left out of commits. The first has proposed a list.
   The second was switched to the model `opus`.
@@ -19,7 +19,7 @@ from tests.compat.release_2d6cb4a import install_task_agent
 from tests.compat.release_59f187a import FAKE_PROGRAM
 from tests.compat.release_b35f239 import FAKE_SSH, stop_atlas
 
-PHASES = {"to_review": ("coupons", "footer"), "accepted": ("tax",), "rejected": ("banner",)}
+PHASES = {"to_review": ("coupons", "footer", "tax"), "rejected": ("banner",)}
 _PACKED_AT = 1799073687
 
 

@@ -22,6 +22,17 @@ from sot_tui.engine import client
 from sot_tui.fleet.values.fleet import Fleet
 
 RELEASES = sorted((Path(__file__).parent / "data" / "window_protocol").glob("*.json"))
+REMOVED_ON_PURPOSE = (
+    # A conflict's resolution no longer keeps an acceptance.
+    "fleet.decisions{}.resolution",
+    "fleet.decisions{}.has_unread_resolution",
+    # A commit holds only the words that its plan showed.
+    *(
+        f"{record}.shown.{name}"
+        for record in ("result plan_merges.previews[]", "command queue_merges.requests[]")
+        for name in ("subject", "task", "answer", "is_text_public")
+    ),
+)
 
 
 def defaults_of(record):
@@ -85,6 +96,8 @@ def breaks(released, current):
     problems = []
     for path, old in released.items():
         new = current.get(path)
+        if any(f"{path}.".startswith(f"{removed}.") for removed in REMOVED_ON_PURPOSE):
+            continue
         if new is None:
             problems.append(f"{path} is gone")
         elif not is_kept(old, new) or old.get("nullable") != new.get("nullable"):

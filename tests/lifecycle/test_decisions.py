@@ -3,11 +3,13 @@
 import asyncio
 import json
 import os
+from pathlib import Path
 
 import pytest
 
 from sot_tui.agents.report import BLOCKED, DONE, WORKING
 from sot_tui.base import paths
+from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decision_file import read_decisions
@@ -20,7 +22,6 @@ from sot_tui.engine.lifecycle.versions import VersionTracker, read_version
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.service_supervisor import cancel_and_wait
 from sot_tui.engine.turns.turn_numbers import number_turns
-from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.lifecycle.phases import Phase
 from sot_tui.fleet.lifecycle.status import get_task_status, list_passed_tasks
 from sot_tui.fleet.merges import MergeQueueEntry
@@ -30,7 +31,8 @@ from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
+from sot_tui.work import checkout
+from sot_tui.work.decisions import guard
 from tests.planned.stand_ins import (
     AGENT,
     FAILS,
@@ -72,13 +74,12 @@ class FinishedTask:
         self.service = asyncio.create_task(self.core.get(VersionTracker).run(lambda: None))
         await settle()
 
-    async def show(self, state=DONE, *, check=(), queue=None):
+    async def show(self, state=DONE, *, check=()):
         fleet = make_fleet(
             state,
             row={"root": str(self.folder)},
             session={"turn_started": self.began, "finished": self.ended if state == DONE else 0.0},
             check={"turn_stamp": self.ended, "updated_at": self.ended} | dict(check),
-            queue=queue,
         )
         self.core.update_fleet(rows=fleet.rows, sessions=fleet.sessions, checks=fleet.checks, queues=fleet.queues)
         self.core.update_fleet(**number_turns(self.core.fleet, self.engine.clock.now())._asdict())
@@ -97,11 +98,6 @@ class FinishedTask:
     async def accept(self):
         return await self.engine.core.handle(AcceptTask(AGENT, await read_version(self.core, str(self.folder))))
 
-    async def send_back(self, *, is_delivered=True, prompt_id="back"):
-        await self.core.get(VersionTracker).keep_through_resolution(self.agent, prompt_id)
-        await self.show(queue=PromptQueue((QueuedPrompt(prompt_id, "Resolve it", is_sending=is_delivered),)))
-        await self.show()
-
 
 @pytest.fixture
 async def task(engine, tmp_path, monkeypatch):
@@ -116,7 +112,9 @@ async def task(engine, tmp_path, monkeypatch):
     await cancel_and_wait(*filter(None, [made.service]))
 
 
-async def test_acceptance_lasts_through_a_turn_that_changes_nothing_and_ends_with_one_that_does(task):
+async def test_acceptance_in_a_shared_checkout_ends_only_with_a_turn_that_changes_its_files(
+    task,
+):
     await task.start_service()
     await task.accept()
     assert list(read_decisions(task.core.home.disk, os.environ)) == ["task:tax"]
@@ -147,44 +145,53 @@ async def test_version_that_has_changed_since_it_was_shown_is_refused(task):
         await task.engine.core.handle(AcceptTask(AGENT, shown))
 
 
-async def test_resolution_keeps_an_acceptance_for_its_one_turn(task):
+@pytest.fixture
+async def worktree_task(task):
+    """The same task in a worktree, which has committed its work."""
+    task.main = task.folder
+    task.folder = task.main.parent / "shop-wt-tax"
+    (task.main / "tax.py").unlink()
+    git(task.main, "worktree", "add", "-qb", "wt/tax", str(task.folder))
+    commit(task.folder, {"tax.py": "rate = 19\n"})
+    await task.show()
     await task.start_service()
     await task.accept()
-    await task.send_back()
-    await task.take_turn("rate = 21\n")
-    assert task.phase is Phase.ACCEPTED
-    await task.take_turn("unread = True\n")
-    assert task.phase is Phase.TO_REVIEW
+    return task
 
 
-async def test_resolution_is_unread_until_the_task_is_accepted_again(task):
-    def is_warned_of():
-        warnings = list_merge_warnings(task.core.fleet, task.agent, task.engine.clock.now())
-        return "You have not reviewed how its conflict was resolved" in warnings
-
-    await task.start_service()
-    await task.accept()
-    await task.send_back()
-    await task.take_turn()
-    assert not is_warned_of()
-    await task.send_back(prompt_id="again")
-    await task.take_turn("rate = 21\n")
-    assert (task.phase, is_warned_of()) == (Phase.ACCEPTED, True)
-    assert read_decisions(task.core.home.disk, os.environ)["task:tax"].has_unread_resolution
-    await task.accept()
-    assert (task.phase, is_warned_of()) == (Phase.ACCEPTED, False)
+def read_clearance(task):
+    return guard.read_clearance(Disk(), checkout.find_checkout(str(task.folder)), "main")
 
 
-@pytest.mark.parametrize("case", ["the prompt was removed", "the turn came much later", "it was not accepted"])
-async def test_other_turn_is_not_taken_for_the_resolution(task, case):
-    await task.start_service()
-    await task.accept()
-    if case == "it was not accepted":
-        await task.engine.core.handle(ReopenTask(AGENT))
-    await task.send_back(is_delivered=case != "the prompt was removed")
-    task.engine.clock.advance(600 if case == "the turn came much later" else 0)
-    await task.take_turn("unread = True\n")
-    assert task.phase is Phase.TO_REVIEW
+async def test_work_that_a_turn_has_changed_lands_only_once_it_is_accepted_again(worktree_task):
+    for text in ("rate = 21\n", "rate = 22\n"):
+        await worktree_task.take_turn(text)
+        assert worktree_task.phase is Phase.TO_REVIEW
+        assert "has changed since you accepted it: tax.py" in read_clearance(worktree_task).late_change
+    await worktree_task.accept()
+    assert worktree_task.phase is Phase.ACCEPTED
+    assert read_clearance(worktree_task).is_accepted
+
+
+@pytest.mark.parametrize("method", ["--no-ff", "--squash"])
+async def test_acceptance_of_work_that_has_landed_does_not_bind_the_next_work_in_its_worktree(worktree_task, method):
+    git(worktree_task.main, "merge", method, "wt/tax")
+    commit(worktree_task.main, {"other.py": ""})
+    await worktree_task.take_turn("rate = 21\n")
+    assert worktree_task.agent.decision is None
+
+
+@pytest.mark.parametrize(
+    "stored", [{"has_unread_resolution": True}, {"resolution": {"prompt_id": "back"}}], ids=["finished", "begun"]
+)
+async def test_resolution_that_an_earlier_release_stored_is_not_accepted(worktree_task, stored):
+    path = Path(paths.tui_state_folder(os.environ), "decisions.json")
+    contents = json.loads(path.read_text())
+    contents["decisions"]["task:tax"] |= stored
+    path.write_text(json.dumps(contents))
+    if "resolution" in stored:  # it was under way
+        (worktree_task.folder / "tax.py").write_text("rate = 21\n")
+    assert "has changed since you accepted it" in read_clearance(worktree_task).late_change
 
 
 async def test_acceptance_settles_a_failure_that_was_there_but_not_a_later_one(task):

@@ -11,6 +11,7 @@ from tests.machines.test_one_list import dashboard, run
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import DEADLINE_SECS
 from tests.support.polling import until
+from tests.support.screens.merging import plan_together
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.e2e
@@ -51,10 +52,7 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
 
 async def plan_merge_on_both_machines(opened):
     await opened.until(lambda: {"@atlas/api", "web"} <= set(opened.lines.line_keys))
-    for key in ("web", "@atlas/api"):
-        opened.nav.select(key)
-        await opened.pilot.press("plus")
-    await opened.pilot.press("M")
+    await plan_together(opened, ("web", "@atlas/api"))
 
 
 @pytest.mark.stress
@@ -71,14 +69,14 @@ async def test_dialog_still_names_the_second_machine_if_both_projects_prefer_pul
         await opened.until(lambda: all(text in opened.screen_text() for text in expected))
 
 
-async def test_dialog_says_what_follows_if_marked_agents_are_on_two_machines(comm_home, atlas, tmp_path):
+async def test_dialog_says_what_follows_if_the_tasks_are_on_two_machines(comm_home, atlas, tmp_path):
     await run(atlas, "join", "--name", "api")
     folder = tmp_path / "web"
     folder.mkdir()
     put_entries(comm_home, web={"root": str(folder), "state": "idle"})
     async with dashboard(comm_home) as opened:
         await plan_merge_on_both_machines(opened)
-        await opened.until(lambda: "Also marked Not in this plan" in opened.screen_text())  # nothing to confirm yet
+        await opened.until(lambda: "Not in this plan" in opened.screen_text())  # nothing to confirm yet
 
         await asyncio.to_thread(shell, atlas, f"{SET_UP}cd {folder}{SET_UP}")
         await opened.pilot.press("R")

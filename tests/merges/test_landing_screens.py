@@ -17,7 +17,7 @@ from sot_tui.fleet.queries.branch_titles import omit_own_title, replace_branches
 from sot_tui.screens.dialogs import yes_no
 from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.progress_text import format_merge_queue_status
-from tests.merges.test_merge_queue_dialog import mark_and_plan, sees
+from tests.merges.test_merge_queue_dialog import sees, wait_for_plan_of
 from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import MergeScene, preview
 from tests.support.screens.night import Night
@@ -87,7 +87,7 @@ async def test_queue_closes_after_a_clean_landing_and_names_no_branch_and_shows_
     for name in "ab":
         project.agent(name)
     async with joined_dashboard(comm_home, (100, 30)) as opened:
-        await mark_and_plan(opened, "ab")
+        await wait_for_plan_of(opened, "ab")
         await opened.pilot.press("ctrl+s")
         await opened.until(lambda: opened.app.screen is opened.nav and "2 merged" in opened.screen_text())
         await opened.pilot.press("L")

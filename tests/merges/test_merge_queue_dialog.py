@@ -7,6 +7,7 @@ from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.work import changes
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.merge_scene import MergeScene
+from tests.support.screens.merging import plan_together
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene, press
 from tests.support.screens.transports import either_transport
@@ -22,11 +23,8 @@ async def sees(opened, *texts):
     await opened.until(lambda: all(text in " ".join(opened.screen_text().split()) for text in texts), str(texts))
 
 
-async def mark_and_plan(opened, names):
-    for name in names:
-        opened.nav.select(name)
-        await opened.pilot.press("plus")
-    await opened.pilot.press("M")
+async def wait_for_plan_of(opened, names):
+    await plan_together(opened, names)
     await sees(opened, "main?", "Cancel (n)")
 
 
@@ -50,7 +48,7 @@ async def test_seven_of_ten_branches_land_if_two_conflict_and_one_fails_in_combi
     assert project.git("-c", f"alias.check=!{CHECK}", "check", at=project.tree("b5")) == ""
 
     async with joined_dashboard(comm_home, (120, 40)) as opened:
-        await mark_and_plan(opened, work)
+        await wait_for_plan_of(opened, work)
         await sees(
             opened, "Merge 8 tasks into main?", "8 land together, after one check", "“b1” conflicts with main in left"
         )
@@ -85,7 +83,7 @@ async def test_running_check_shows_its_output_leaves_the_list_usable_and_can_be_
     project.git("config", "sot-tui.check", "echo pid $$; exec sleep 600")
     before = project.tip("main")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
-        await mark_and_plan(opened, "ab")
+        await wait_for_plan_of(opened, "ab")
         await sees(opened, "1 is left out: “b” conflicts with “a” in same")
         await opened.pilot.press("ctrl+s")
         await sees(opened, "landing under way", "pid ")
@@ -94,15 +92,14 @@ async def test_running_check_shows_its_output_leaves_the_list_usable_and_can_be_
         assert opened.app.focused.id == "merges-output"
         await opened.pilot.press("escape")
         await sees(opened, "Merging into main", "merging")
-        assert not opened.app.dashboard.marked
-        await opened.pilot.press("M", "X")
+        await opened.pilot.press("L", "X")
         await opened.until(lambda: states(opened) == [MergeState.CANCELLED] * 2)
         await opened.until(lambda: SystemProcessInfo().read_process_start_time(pid) is None)
     assert project.tip("main") == before
 
 
 @pytest.mark.stress
-async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_home):
+async def test_plan_says_that_one_of_its_tasks_is_already_queued(project, comm_home):
     project.agent("a")
     project.agent("b")
     project.git("config", "sot-tui.check", "exec sleep 600")
@@ -114,10 +111,7 @@ async def test_plan_says_that_a_marked_agent_is_already_queued(project, comm_hom
         await sees(opened, "Run in background", "Checking")
         await opened.pilot.press("z")
         await opened.until(lambda: opened.app.screen is opened.nav)
-        for name in "ab":
-            opened.nav.select(name)
-            await opened.pilot.press("plus")
-        await opened.pilot.press("M")
+        await plan_together(opened, "ab")
         await sees(opened, "Merge wt/b into main", "Queued Already in the merge queue: a")
 
 
@@ -155,10 +149,7 @@ async def test_plan_reports_conflicting_uncommitted_work_and_undo_withdraws_the_
     project.git("reset", "-q", "main", at=project.tree("a"))
     project.agent("b", {"shop.py": "b\n"})
     async with joined_dashboard(comm_home, (120, 50), reads_git=True) as opened:
-        for name in "ab":
-            opened.nav.select(name)
-            await opened.pilot.press("plus")
-        await opened.pilot.press("M")
+        await plan_together(opened, "ab")
         await sees(opened, "Merge 1 task into main?", "“b” conflicts with “a” in shop.py", "Cancel (n) Yes, merge (y)")
         await opened.pilot.press("S")
         await sees(opened, "1 lands, without a check", "nothing to merge until the work in wt/a is committed")
@@ -182,7 +173,7 @@ async def test_conflicts_are_unknown_if_uncommitted_work_is_too_large_to_try(pro
         file.truncate(changes.MAX_FILE_BYTES + 1)
     project.agent("b")
     async with joined_dashboard(comm_home, (120, 50)) as opened:
-        await mark_and_plan(opened, "ab")
+        await wait_for_plan_of(opened, "ab")
         await opened.pilot.press("S")
         await sees(opened, "Conflicts of “a” are not known")
         assert "None" not in opened.screen_text()
@@ -195,7 +186,7 @@ async def test_cursor_stays_on_the_only_failure_after_it_is_handed_back(project,
     project.register_agent("a")
     project.git("config", "sot-tui.check", "test ! -e bad")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
-        await mark_and_plan(opened, "ab")
+        await wait_for_plan_of(opened, "ab")
         await opened.pilot.press("ctrl+s")
         await sees(opened, "1 merged, 1 not merged", "r sends this prompt")
         await opened.pilot.press("r")

@@ -29,11 +29,10 @@ class TaskTruth:
     """The last one that the engine has confirmed."""
     accepted_files: list | None = None
     may_be_accepted: list = field(default_factory=list)
-    """Each version that the user has accepted since they last decided otherwise, and its resolution."""
+    """Each version that the user has accepted since they last decided otherwise."""
     may_be_rejected: bool = False
     may_be_stopped_by_user: bool = False
     """A rejection has ended its agent, which has not started since. Reopening the task does not start it."""
-    is_resolving: bool = False
     is_landing_from_shell: bool = False
     has_doubted_since_decision: bool = False
     renamer: str | None = None
@@ -116,15 +115,11 @@ class Truth:
         if event.outcome == "done":
             task.finished_pieces.update(task.pieces)
             task.has_been_sound |= not is_broken(event.files)
-            if task.is_resolving:
-                task.may_be_accepted.append(event.files)
-            task.is_resolving = False
 
     def _on_writes_piece(self, event, task):
         task.pieces.append(event.piece)
 
     def _on_resolves(self, event, task):
-        task.is_resolving = event.files in task.may_be_accepted
         if event.method == "rebase":  # the agent itself gives up the originals
             self.commits = [commit for commit in self.commits if commit.who != task.name]
 

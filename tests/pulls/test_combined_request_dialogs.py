@@ -7,6 +7,7 @@ from tests.pulls.local_github import job_log, let_a_minute_pass
 from tests.pulls.test_combined_request import CHANGELOG, add_tasks
 from tests.pulls.test_pull_request_dialogs import Dashboard
 from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.merging import accept_tasks
 from tests.support.screens.real_engine import joined_dashboard
 
 pytestmark = pytest.mark.usefixtures("forked_subprocesses")
@@ -25,9 +26,7 @@ def two_tasks(github, project):
 
 async def plan_both(opened):
     screen = Dashboard(opened)
-    for name in "ab":
-        opened.nav.select(name)
-        await screen.press("plus")
+    await accept_tasks(opened, "a", "b")
     await screen.press("M")
     await screen.wait_for_text("Send 2 tasks as one pull request into main?")
     await screen.wait_for_text("Yes, push")
@@ -39,7 +38,7 @@ def list_phases(opened):
     return [line.task_status and line.task_status.phase for line in lines]
 
 
-async def test_marked_tasks_go_out_as_one_request_that_is_corrected_and_withdrawn(two_tasks, github, comm_home):
+async def test_accepted_tasks_go_out_as_one_request_that_is_corrected_and_withdrawn(two_tasks, github, comm_home):
     main = two_tasks.tip("main")
     async with joined_dashboard(comm_home, (80, 24), reads_git=True) as opened:
         screen = await plan_both(opened)
@@ -62,7 +61,7 @@ async def test_marked_tasks_go_out_as_one_request_that_is_corrected_and_withdraw
 
         two_tasks.save(two_tasks.tree("b"), {"b": "fixed\n"})
         await opened.until(lambda: list_phases(opened)[1] is Phase.TO_REVIEW)
-        await screen.press("plus")
+        await accept_tasks(opened, "b")
         await screen.press("M")
         await screen.wait_for_text("New work Write b CHANGELOG.md")
         await screen.wait_for_text("Yes, push")

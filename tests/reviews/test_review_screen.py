@@ -342,9 +342,8 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         await review.act("open_editor")
         assert {command.version.tree for command in scene.commands_of_type(MarkChangesReviewed)} == {"tax"}
 
-        review.state.dashboard.marked.add(review.line.identity)
         await review.act("accept_task")
-        assert (review.line.mark.accepted, review.state.dashboard.marked) == ("second", set())
+        assert review.line.mark.accepted == "second"
         monkeypatch.setattr(availability, "explain_why_cannot_write_to", lambda _: "It cannot get messages")
         assert "cannot get messages" in await review.act("send")
         review.state.name = "atlas"

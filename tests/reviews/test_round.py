@@ -38,7 +38,6 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.values.prompts import PromptQueue, QueuedPrompt
 from sot_tui.screens.results.page import PagePart, lay_out_page
 from sot_tui.screens.reviews import screen as review_screen
-from sot_tui.screens.reviews.review_pass import Verdict
 from sot_tui.work.reviews.values import ReviewDiff, ReviewedVersion
 from tests.reviews.repos import commit, review_folder, wait_for_texts
 from tests.reviews.review_scene import make_diff
@@ -161,16 +160,18 @@ async def test_every_decision_opens_the_next_task_and_the_end_sums_them_up():
         await expect_title(opened, "Task later", "9 of 9")
 
 
-async def test_escape_clears_the_marks_and_keeps_what_they_accepted():
-    scene = Morning(tax="+ Done")
-    async with open_scene(scene) as opened:
-        await press(opened, "plus")
-        await wait_for_texts(opened, "1 accepted", "Marked, and accepted")
-        await press(opened, "escape")
-        await wait_for_texts(opened, "stays accepted")
-        assert not opened.app.dashboard.marked
+async def test_marking_neither_accepts_a_task_nor_takes_an_acceptance_back():
+    scene = Morning(tax="+ Done", vat="+ Done")
+    async with open_round(scene) as opened:
+        await expect_title(opened, "Task tax")
+        await press(opened, "a", "escape")
+        for name in ("tax", "vat"):
+            opened.nav.select(f"row:shop-wt-{name}")
+            await press(opened, "plus")
+        await wait_for_texts(opened, "2 marked", "1 to review", "1 accepted")
+        assert [line.title for line in opened.nav.selection.entries_to_merge] == ["Task tax"]
+        assert len(scene.commands_of_type(AcceptTask)) == 1
         assert not scene.commands_of_type(ReopenTask)
-        assert "1 accepted" in opened.widget_text("#top")
 
 
 async def test_comments_on_the_only_task_stay_in_view_once_sent():
@@ -308,21 +309,6 @@ async def test_checked_task_says_conflicts_only_of_its_base():
         await wait_for_texts(opened, "with “Task two” in tax.py, if both are merged")
 
 
-async def test_accepted_task_that_was_sent_back_rejoins_the_round_once_its_conflict_is_resolved():
-    scene = Morning(one="+ Done", two="+ Done")
-    async with open_round(scene) as opened:
-        await press(opened, "a")
-        await expect_title(opened, "Task two")
-        state = opened.app.machine_state
-        review_pass = opened.app.screen._round
-        review_pass.record(state.find_agent_list_entry("row:shop-wt-one"), Verdict.SENT_BACK)
-        resolved = {key: item._replace(has_unread_resolution=True) for key, item in scene.fleet.decisions.items()}
-        scene.show(scene.fleet._replace(decisions=resolved))
-        await press(opened, "a")
-        await expect_title(opened, "Accepted: Task one")
-        assert "resolved" in opened.widget_text("#changes-title")
-
-
 async def test_backspace_takes_back_a_rejection_or_an_acceptance():
     scene = Morning(one="+ Done", two="+ Done", three="+ Done")
     async with open_round(scene, (80, 24)) as opened:
@@ -437,8 +423,13 @@ async def test_queue_says_that_a_task_is_fixed_once_a_later_turn_has_passed_with
         await wait_for_texts(opened, "1 asked to fix", "Asked to fix: No")
         scene.change_check("tax", turn_ended_at=sent_at + 1, conflicts=())
         await wait_for_texts(opened, "1 fixed", "Fixed. Press M to merge it")
+        task_id = get_roster(scene.fleet).find(key).task_id
+        scene.show(scene.fleet._replace(decisions={task_id: Decision("before the fix", version="after it")}))
+        await wait_for_texts(opened, "1 fixed", "Fixed. Press f to review what has changed", "f changes")
         scene.change_check("tax", conflicts=("tax.py",))
         await wait_for_texts(opened, "1 asked to fix")
+        await press(opened, "f")
+        await wait_for_texts(opened, "Its files are no longer those that you accepted", "vat = 20")
 
 
 async def test_status_line_counts_a_fixed_task_as_the_queue_does():

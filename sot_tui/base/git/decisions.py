@@ -7,17 +7,6 @@ from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 
 
-class Resolution(NamedTuple):
-    """The one turn in which an agent resolves a conflict of accepted work, at the user's request."""
-
-    prompt_id: str
-    asked_at: float = 0.0
-    sent_at: float = 0.0
-    """When the prompt was last seen on its way to the agent; 0 while it waits."""
-    turn_started: float = 0.0
-    asked_after: TurnMark | None = None
-
-
 class DecidedWork(NamedTuple):
     """What a decision is about in git's terms, so that a landing can obey it without an engine."""
 
@@ -32,6 +21,8 @@ class DecidedWork(NamedTuple):
     """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
     worktree: str | None = None
     """The worktree's id (`folder_ids.py`), by which a rejection is found after a move. A copy has it too."""
+    fork: str | None = None
+    """The commit of the base on which `tree` was built. None from an earlier release."""
 
 
 @json_keys(accepted_version="accepted", rejected_version="rejected", decided_at="at")
@@ -44,7 +35,6 @@ class Decision(NamedTuple):
     version: str = ""
     """The version that the engine last found, at the time `read_at`."""
     read_at: float = 0.0
-    resolution: Resolution | None = None
     work: DecidedWork | None = None
     """None for a decision of an earlier release, until the engine has read the task's files."""
     followers: tuple[str, ...] = ()
@@ -54,8 +44,6 @@ class Decision(NamedTuple):
     """The last turns before the decision and before the reading of `version`. None from an earlier release."""
     known_events: tuple[float, ...] | None = None
     """The check result, merge and returned request that the task had then, each identified by its time."""
-    has_unread_resolution: bool = False
-    """The acceptance was kept through a resolution, and the user has not accepted the result since."""
 
     def covers(self, turn: TurnMark) -> bool:
         """Return whether the user has decided since this turn."""
@@ -70,7 +58,7 @@ class Decision(NamedTuple):
 
     @property
     def is_acceptance_outdated(self) -> bool:
-        """Whether the files were found changed since the user accepted them, other than to resolve a conflict."""
-        if not self.accepted_version or not self.version or self.resolution:
+        """Whether the files were found changed since the user accepted them."""
+        if not self.accepted_version or not self.version:
             return False
         return self.version != self.accepted_version

@@ -11,13 +11,12 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
+from sot_tui.base.git.decisions import DecidedWork, Decision
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.followers import FollowerTracker
-from sot_tui.engine.lifecycle.resolutions import follow_resolution
 from sot_tui.engine.lifecycle.store import DecisionStore
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.terminals.services import TerminalServices
@@ -36,7 +35,6 @@ if TYPE_CHECKING:
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
-    from sot_tui.fleet.turns.values import AgentTurn
 
 PAUSE_SECS = 0.1
 
@@ -66,8 +64,8 @@ async def describe_work(core: EngineCore, snapshot: changes.GitSnapshot, *, is_r
 class VersionTracker:
     """Keeps the version in each `Decision` current, so that a decision applies only to the files that the user saw.
 
-    A *version* is a fingerprint of a task's files. A *resolution* is the one turn in which an agent resolves a conflict
-    at the user's request. That turn changes the version, but keeps the acceptance.
+    A *version* is a fingerprint of a task's files. An acceptance of another version stays on record: it keeps the
+    changed work from landing, and tells the review what has changed.
     """
 
     def __init__(self, core: EngineCore) -> None:
@@ -79,21 +77,6 @@ class VersionTracker:
         """The commit of each task's check when its files were last read."""
         self._git_reads: dict[str, float] = {}
         """Identifies the git status that each task had then."""
-        self._resolutions: dict[str, Resolution | None] = {}
-        """Each resolution's progress by prompt id, or None once another turn has ended it.
-
-        It is updated at every change of the fleet, since a round can miss a short turn.
-        """
-
-    async def keep_through_resolution(self, agent: AgentView, prompt_id: str) -> None:
-        """If a task is accepted, let it stay so through the turn of this prompt. Call it before sending that."""
-        async with self._store:
-            decision = self._core.fleet.decisions.get(agent.task_id)
-            now = self._clock.now()
-            is_current = decision is not None and decision.was_read_after(get_turn(agent, now).mark)
-            if decision and is_current and decision.accepted_version and decision.accepted_version == decision.version:
-                resolution = Resolution(prompt_id, now, asked_after=mark_present(self._core.fleet, agent, now))
-                await self._store.save({agent.task_id: decision._replace(resolution=resolution)})
 
     async def keep_through_move(self, agent: AgentView, old_version: str, new_version: str) -> None:
         """If a task was accepted before it was moved onto another base, let it stay so. Its own change is the same."""
@@ -147,24 +130,8 @@ class VersionTracker:
         return [agent for agent in get_roster(fleet) if agent.decision and has_local_work(agent)]
 
     def _note_change(self) -> None:
-        decisions = self._core.fleet.decisions
-        if not decisions:
-            return
-        self._changed.set()
-        if not any(decision.resolution for decision in decisions.values()):
-            self._resolutions.clear()
-            return
-        for agent in self._list_decided_agents():
-            self._follow_resolution(agent)
-
-    def _follow_resolution(self, agent: AgentView) -> Resolution | None:
-        stored = agent.decision.resolution if agent.decision else None
-        if stored is None:
-            return None
-        known = self._resolutions.get(stored.prompt_id, stored)
-        # Another agent in the same folder has neither the prompt nor its turn, and can only end the resolution.
-        self._resolutions[stored.prompt_id] = follow_resolution(known, agent, self._clock.now()) if known else None
-        return self._resolutions[stored.prompt_id]
+        if self._core.fleet.decisions:
+            self._changed.set()
 
     async def _import_marks(self) -> None:
         """Take over the acceptances that dashboards of earlier releases have stored in `marks.json`."""
@@ -199,21 +166,34 @@ class VersionTracker:
         # A turn that has begun meanwhile may have changed the files while they were read.
         agent = get_roster(core.fleet).refresh(agent)
         now = self._clock.now()
-        marked = self._add_missing_mark(before, agent)
-        after: Decision | None = marked._replace(resolution=self._follow_resolution(agent))
-        if after and snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
-            # Files that cannot be read are not the accepted ones, but they may well be the rejected ones.
-            unread_version = before.version if before.rejected_version else ""
-            version = snapshot.require_version() if snapshot.tree else unread_version
-            read = after._replace(version=version, read_at=max(began, present.stamp), read_turn=present)
-            after = _apply_version(read, turn)
-            # An undo makes a new worktree, a resolution new files, and earlier releases stored no description.
-            if after and snapshot.tree and version in {after.accepted_version, after.rejected_version}:
-                with suppress(RefusedError):  # the stored one stays
-                    after = after._replace(work=await self._describe_again(after, snapshot))
+        current = self._add_missing_mark(before, agent)
+        after: Decision | None = current
+        if snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
+            read = current._replace(read_at=max(began, present.stamp), read_turn=present)
+            after = await self._apply_snapshot(read, snapshot, turn.mark)
         async with self._store:
             if after != before and core.fleet.decisions.get(agent.task_id) == before:
                 await self._store.save({agent.task_id: after})
+
+    async def _apply_snapshot(
+        self, decision: Decision, snapshot: changes.GitSnapshot, turn: TurnMark
+    ) -> Decision | None:
+        """Return a decision with the version that was just read, or None if it has ended."""
+        if not snapshot.tree:
+            # Files that cannot be read are not the accepted ones, but they may well be the rejected ones.
+            return decision if decision.rejected_version else decision._replace(version="")
+        decision = decision._replace(version=snapshot.require_version())
+        if decision.version in {decision.accepted_version, decision.rejected_version}:
+            # An undo makes a new worktree, and earlier releases stored no description.
+            with suppress(RefusedError):  # the stored one stays
+                decision = decision._replace(work=await self._describe_again(decision, snapshot))
+            return decision
+        if decision.covers(turn):  # without a turn, a landing or its undo may change the files and change them back
+            return decision
+        if decision.rejected_version:
+            return None
+        is_used_up = await self._core.pool.run(recording.is_acceptance_used_up, self._core.environ, decision, snapshot)
+        return None if is_used_up else decision
 
     def _add_missing_mark(self, decision: Decision, agent: AgentView) -> Decision:
         """Tie a decision of an earlier release to the present turn, if its time shows that none has come since."""
@@ -249,22 +229,6 @@ class VersionTracker:
         if git:
             self._git_reads[agent.task_id] = git.at
         return await take_snapshot(self._core, agent.work_folder)
-
-
-def _apply_version(decision: Decision, turn: AgentTurn) -> Decision | None:
-    """Return a decision whose version was just read, or None if a turn has changed the files."""
-    version = decision.version
-    if not version:
-        return decision
-    if resolution := decision.resolution:
-        is_resolved = resolution.turn_started and turn.has_finished
-        if not is_resolved:
-            return decision
-        is_unread = decision.has_unread_resolution or version != decision.accepted_version
-        return decision._replace(accepted_version=version, resolution=None, has_unread_resolution=is_unread)
-    # Without a turn it is kept, because a landing or its undo may change the files and change them back.
-    is_decided_version = version in {decision.accepted_version, decision.rejected_version}
-    return decision if decision.covers(turn.mark) or is_decided_version else None
 
 
 add_service("acceptances", lambda core, healthy: core.get(VersionTracker).run(healthy))

@@ -8,7 +8,6 @@ from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, SendBackTasks, SendPrompt
 from sot_tui.engine.commands import CommandContext, command_handler
-from sot_tui.engine.lifecycle.versions import VersionTracker
 from sot_tui.engine.merges.queue import MergeQueue
 from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import get_current_check
@@ -63,10 +62,7 @@ async def _send_back(context: CommandContext, command: SendBackTasks) -> Command
             if agent.has_unseen_result(began):  # before sending, because it may finish again at once
                 await context.run_command(MarkTurnSeen(agent.id))
             await context.get(CheckStore).request_checks(agent.work_folder)
-            prompt_id = f"{command.id}-{position}"
-            if tasks[position].is_conflict or (merge and merge.is_held):
-                await context.get(VersionTracker).keep_through_resolution(agent, prompt_id)
-            sent = await context.run_command(SendPrompt(agent.id, prompt, prompt_id, when=when))
+            sent = await context.run_command(SendPrompt(agent.id, prompt, f"{command.id}-{position}", when=when))
             if not sent.succeeded:
                 name = labels.display_name(core.fleet, agent)
                 return CommandOutcome.failure(f"{name} and those after it were not prompted: {sent.reason}")

@@ -62,7 +62,7 @@ async def _unblock_task(context: CommandContext, command: UnblockTask) -> Unbloc
         owner = agents.get(remedy.folder or "")
         if owner is None:
             raise RefusedError(f"The work in {remedy.folder} must be moved first, and that needs an agent there")
-        return UnblockResult(send_back=TaskToSendBack(owner.id, remedy.prompt, remedy.is_conflict))
+        return UnblockResult(send_back=TaskToSendBack(owner.id, remedy.prompt))
     if not remedy.moved:
         await _look_again(context, agent)
         return UnblockResult("Nothing keeps it from landing any more")
@@ -116,13 +116,13 @@ async def _go_on_from(
         raise RefusedError(f"The work in {remedy.folder} has a conflict, and that needs an agent there")
     if remedy.prompt and owner.id != agent.id:
         message = f"{_name_task(core.fleet, owner)} has to resolve a conflict first. Try again when it has"
-        return UnblockResult(message, TaskToSendBack(owner.id, remedy.prompt, is_conflict=True))
+        return UnblockResult(message, TaskToSendBack(owner.id, remedy.prompt))
     if remedy.prompt and not others:
         message = "Its agent has to resolve a conflict with the work that stays below it"
-        return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt, is_conflict=True))
+        return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt))
     if remedy.prompt and status.is_sound:  # it lacks nothing, so the conflict is all that its agent has to do
         message = f"{_name_task(core.fleet, agent)} builds on {names}, once its agent has resolved the conflict"
-        return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt, is_conflict=True))
+        return UnblockResult(message, TaskToSendBack(agent.id, remedy.prompt))
     titles = [get_title(other) or labels.display_name(core.fleet, other) for other in others]
     prompt = prompts.build_go_on_prompt(titles, remedy.prompt)
     return UnblockResult(f"It builds on {names}, and its agent is notified", TaskToSendBack(agent.id, prompt))

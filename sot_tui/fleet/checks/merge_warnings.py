@@ -7,7 +7,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.turn_end import describe_missing_report
 from sot_tui.fleet.checks.wording import explain_check
-from sot_tui.fleet.lifecycle.phases import Cause, Phase
+from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import get_task_status
 from sot_tui.fleet.status.peer_mail import describe_open_mail
 
@@ -32,8 +32,6 @@ def list_merge_warnings(fleet: Fleet, agent: AgentView, now: float) -> list[str]
         warnings.append(f"It {task.cause.value}")
     elif check and check.turn_end.has_question:  # the user has accepted it without an answer
         warnings.append(f"It {Cause.QUESTION.value}")
-    if task and task.phase is Phase.ACCEPTED and agent.decision and agent.decision.has_unread_resolution:
-        warnings.append("You have not reviewed how its conflict was resolved")
     if missing_report := describe_missing_report(agent, now):
         warnings.append(missing_report)
     if check and check.doubts.lost_tests:

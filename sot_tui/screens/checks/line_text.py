@@ -98,7 +98,7 @@ def is_told_by_check(line: AgentListEntry, now: float) -> bool:
 def format_headline(line: AgentListEntry, now: float) -> str:
     """Return what a task has reported, until the user has decided on it. Otherwise return ""."""
     is_undecided = line.task_status is not None and line.task_status.phase in {Phase.CHECKING, Phase.TO_REVIEW}
-    return (get_headline(line.agent, now) or "") if is_undecided or line.has_unread_resolution else ""
+    return (get_headline(line.agent, now) or "") if is_undecided else ""
 
 
 def prefers_pull_request(line: AgentListEntry, now: float) -> bool:

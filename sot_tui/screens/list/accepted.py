@@ -1,7 +1,7 @@
 """Passes the user's decisions about tasks to their engines. A task's phase says if it is accepted.
 
-An acceptance is first a mark of this dashboard, so that it shows at once and outlasts a quit. The mark is cleared once
-the engine has stored the acceptance. An engine of an earlier release cannot store it, so there the mark stays.
+An acceptance is first stored among this dashboard's `UserMarks`, so that it shows at once and outlasts a quit. That
+mark is cleared once the engine has stored the acceptance. It has nothing to do with the marks that `+` sets.
 
 Only merging acts on accepted tasks. A prompt or an ending must not reach tasks that were accepted hours ago.
 """
@@ -29,12 +29,6 @@ if TYPE_CHECKING:
     from sot_tui.screens.window_state import DashboardState, MachineState
 
 
-def find_work_to_accept(dashboard: DashboardState, line: AgentListEntry) -> GitStatus | None:
-    """Return the status of a finished task's work, if there is any to merge."""
-    git = find_git_status(dashboard.get_machine(line).fleet, line) if line.has_result else None
-    return git if git and git.can_merge and git.version else None
-
-
 def is_accepted(line: AgentListEntry) -> bool:
     return line.task_status is not None and line.task_status.phase is Phase.ACCEPTED
 
@@ -55,12 +49,6 @@ def list_accepted(dashboard: DashboardState) -> list[AgentListEntry]:
     return select_accepted_work(lines, lambda line: find_git_status(dashboard.get_machine(line).fleet, line))
 
 
-def list_marked_or_accepted(state: MachineState) -> list[AgentListEntry]:
-    """Return what a merge takes, in list order."""
-    lines = (*filter(None, map(state.find_agent_list_entry, state.dashboard.marked)), *list_accepted(state.dashboard))
-    return sorted({line.identity: line for line in lines}.values(), key=lambda line: line.sort_key)
-
-
 def accept(state: MachineState, line: AgentListEntry, git: GitStatus) -> None:
     """Accept the version of a task's work that the user has seen."""
     for key in state.dashboard.marks.by_key:
@@ -69,15 +57,13 @@ def accept(state: MachineState, line: AgentListEntry, git: GitStatus) -> None:
         )
         if is_stored and not state.find_agent_list_entry(key):  # it was merged and removed
             state.update_agent_marks(key, accepted="")
-    if line.identity in state.dashboard.marked:
-        state.dashboard.marked_versions[line.identity] = git.work_version
     state.update_agent_marks(line.identity, accepted=git.work_version)
-    _hand_over_marks(state)
+    hand_over_marks(state)
 
 
 async def reject(state: MachineState, line: AgentListEntry) -> bool:
     """Reject a task, and return whether that worked. If it did not, say why."""
-    _clear_marks(state, line)
+    _clear_mark(state, line)
     outcome = await state.dashboard.get_machine(line).client.run_command(RejectTask(line.agent.id))
     if not outcome.succeeded:
         state.show_error(f"{line.caption} is not rejected. {outcome.message}")
@@ -94,7 +80,7 @@ def describe_rejection(state: MachineState, line: AgentListEntry, usual: str) ->
 
 
 async def reopen(state: MachineState, line: AgentListEntry) -> CommandOutcome:
-    """Take back a rejection. For an acceptance, `unmark` also works with an engine of an earlier release."""
+    """Take back a rejection. For an acceptance, `withdraw` also works with an engine of an earlier release."""
     return await state.dashboard.get_machine(line).client.run_command(ReopenTask(line.agent.id))
 
 
@@ -107,7 +93,7 @@ async def take_back(state: MachineState, line: AgentListEntry) -> bool:
             state.show_error(f"{line.caption} is still rejected. {outcome.message}")
             return False
     else:
-        unmark(state, line)
+        withdraw(state, line)
         if sending := state.dashboard.decisions_being_sent.get(line.identity):
             await asyncio.wait([sending])
         current = state.find_agent_list_entry(line.identity)
@@ -117,33 +103,21 @@ async def take_back(state: MachineState, line: AgentListEntry) -> bool:
     return True
 
 
-def unmark(state: MachineState, line: AgentListEntry) -> None:
-    """Unmark a line, and take back its acceptance."""
-    _clear_marks(state, line)
+def withdraw(state: MachineState, line: AgentListEntry) -> None:
+    """Take back a task's acceptance. That of an earlier version stays, since it keeps the changed work from landing."""
+    _clear_mark(state, line)
     decision = line.agent.decision
-    if (decision and decision.accepted_version) or line.identity in state.dashboard.decisions_being_sent:
+    is_stored = decision is not None and bool(decision.accepted_version) and not decision.is_acceptance_outdated
+    if is_stored or line.identity in state.dashboard.decisions_being_sent:
         _send(state, line, _take_back(state, line, state.dashboard.decisions_being_sent.get(line.identity)))
 
 
-def follow_changed_work(state: MachineState) -> None:
-    """Unmark the tasks whose work has changed since the user marked it, and pass on the acceptances that wait."""
-    dashboard = state.dashboard
-    for identity, version in list(dashboard.marked_versions.items()):
-        line = state.find_agent_list_entry(identity) if identity in dashboard.marked else None
-        git = find_work_to_accept(state.dashboard, line) if line else None
-        if line is None or (git and git.work_version != version):
-            dashboard.marked.discard(identity)
-            del dashboard.marked_versions[identity]
-    _hand_over_marks(state)
-
-
-def _clear_marks(state: MachineState, line: AgentListEntry) -> None:
-    state.dashboard.marked.discard(line.identity)
+def _clear_mark(state: MachineState, line: AgentListEntry) -> None:
     if line.mark.accepted:
         state.update_agent_marks(line.identity, accepted="")
 
 
-def _hand_over_marks(state: MachineState) -> None:
+def hand_over_marks(state: MachineState) -> None:
     """Send each acceptance that is still only a mark to its engine, if that engine can store it now."""
     dashboard = state.dashboard
     if not any("accepted" in fields for fields in dashboard.marks.by_key.values()):

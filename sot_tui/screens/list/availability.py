@@ -53,7 +53,7 @@ ON_SELECTED_MACHINE = frozenset(
 # terminal, and those in `_FOR_MARKED` apply to the marked agents, if any, instead of the selected one.
 _READING = frozenset({"scroll_back", "to_terminal", "zoom", "switch_view"})
 _NEED_TERMINAL = frozenset({"end", "run_again", "type"}) | _READING
-_FOR_MARKED = frozenset({"reply", "merge", "end"})
+_FOR_MARKED = frozenset({"reply", "end"})
 _NEED_AGENT = _NEED_TERMINAL | {"reply", "queue", "shell", "mark", "rename", "pin", "changes", "merge", "mark_seen"}
 _NEED_AGENT |= {"interrupt", "review", "feedback"}
 _NEED_LINE = _NEED_AGENT | {"copy", "open", "snooze", "answer", "allow_all", "details"}
@@ -357,7 +357,7 @@ class ActionAvailability:
         """Return the names of the actions that the user most likely wants for the selected agent, likeliest first."""
         line = self._selection.selected_entry
         if self._selection.marked_entries:
-            return ("reply", "merge", "end", "wall", "mark")
+            return ("reply", "end", "wall", "mark")
         if line is None:
             return ()
         if line.agent.planned_task:

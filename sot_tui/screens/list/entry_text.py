@@ -166,8 +166,6 @@ def format_word(fleet: Fleet, line: AgentListEntry, now: float) -> tuple[StyledT
     merge = progress_text.format_merge_badge_for_agent_list(fleet, line)
     if merge and sign.state is not State.BLOCKED and not line.is_blocked:
         return (StyledTextSpan(*merge),)
-    if line.has_unread_resolution:
-        return (StyledTextSpan(" resolved", "strong"),)
     check = format_check_badge(line, now) if sign in _REFINED_BY_CHECK else None
     return (check or StyledTextSpan(f" {sign.word}", _WORD_STYLES.get(sign.state, "second")),)
 

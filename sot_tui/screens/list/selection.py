@@ -31,7 +31,6 @@ _NOTHING_MARKED = "Nothing is marked"
 _EFFECTS_ON_MARKED = {
     "reply": "writes to them",
     "wall": "shows them",
-    "merge": "merges them",
     "end": "ends them",
     "back": "unmarks",
 }
@@ -166,29 +165,21 @@ class AgentSelection:
 
     @property
     def entries_to_merge(self) -> list[AgentListEntry]:
-        return accepted.list_marked_or_accepted(self._machine_state)
+        """The accepted tasks. Without any, the merge key takes the selected entry."""
+        return accepted.list_accepted(self._machine_state.dashboard)
 
     def toggle_mark(self, is_possible: Callable[[str], bool] = lambda _: True) -> None:
-        """Mark or unmark the selected agent. Marking finished work also accepts it.
+        """Mark or unmark the selected agent.
 
         `is_possible` says whether an action would run, so that the message names no key that would be refused.
         """
         state = self._machine_state
         line = self.get_selected_entry_or_raise()
-        was_accepted = accepted.is_accepted(line)
-        message = f"{line.caption} is no longer accepted" if was_accepted else ""
-        if line.identity in state.dashboard.marked or was_accepted:
-            accepted.unmark(state, line)
-        else:
-            state.dashboard.marked.add(line.identity)
-            git = accepted.find_work_to_accept(state.dashboard, line)
-            if git:
-                accepted.accept(state, line, git)
-                message = f"Marked, and accepted for the next merge. {key_label_for('mark')} takes that back"
+        state.dashboard.marked ^= {line.identity}
         self.lines.set_order_frozen_while_marking(hold=True)
         self.lines.repaint()
         self._explanation_of_marks = _explain_marks(len(state.dashboard.marked), is_possible)
-        state.show_success(message or self._explanation_of_marks)
+        state.show_success(self._explanation_of_marks)
 
     def hide_explanation_of_marks(self) -> None:
         """Clear the status line if it lists the keys for marked agents. Any other message stays."""
@@ -203,8 +194,7 @@ class AgentSelection:
             had_marks = bool(self._machine_state.dashboard.marked)
             self._machine_state.dashboard.marked.clear()
             if had_marks:
-                kept = ". What you accepted stays accepted" if self.entries_to_merge else ""
-                self._machine_state.show_success(_NOTHING_MARKED + kept)
+                self._machine_state.show_success(_NOTHING_MARKED)
             self.show_entries_matching_filter()
             self.lines.repaint()
 
@@ -222,7 +212,7 @@ class AgentSelection:
 
     def show_entries_matching_filter(self) -> None:
         """Fill the list with the entries that match the filter."""
-        accepted.follow_changed_work(self._machine_state)
+        accepted.hand_over_marks(self._machine_state)
         fleet = self._machine_state.fleet
         everyone = self._list_entries()
         in_use = self._in_use()

@@ -56,7 +56,9 @@ async def send_fix_prompt(
     if failure and not failure.is_pending:
         await machine.client.run_command(DismissFinishedMerge(failure.id, handed_back=True))
     message = describe_successful_send(sent, subject, line.caption)
-    if from_merge:
+    if from_merge and line.agent.decision:
+        message += ". Review it again when it has finished"
+    elif from_merge:
         message += f". Press {key_label_for('merge')} again when it has finished"
     return CommandOutcome(succeeded=True, message=message)
 

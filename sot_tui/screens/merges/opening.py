@@ -1,4 +1,4 @@
-"""Decides which dialog the merge key (`M`) opens for the selected or marked agents."""
+"""Decides which dialog the merge key (`M`) opens for the accepted tasks or the selected agent."""
 
 from __future__ import annotations
 
@@ -118,8 +118,7 @@ def open_merge_dialog(
 
     def continue_with_next_machine(was_queued: bool | None) -> None:
         if was_queued:
-            dashboard.marked.difference_update(identities)
-            dashboard.last_outcome = None  # the status line still explains the marks
+            dashboard.last_outcome = None  # it would hide the progress of the landing
             open_merge_dialog(
                 app, machine_state, [entry for group in others for entry in group], [*started, *identities]
             )

@@ -1,4 +1,4 @@
-"""Tells the user about the marked agents that a merge dialog does not plan. No I/O."""
+"""Tells the user about the tasks that a merge dialog does not plan. No I/O."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _MAX_LINES = 3
 
 
 class OtherMarkedAgents(NamedTuple):
-    """The agents that are marked for merging, but are not in the current dialog's plan."""
+    """The accepted tasks that are not in the current dialog's plan."""
 
     later_dialogs: Sequence[Sequence[AgentListEntry]] = ()
     """The agents of each dialog that follows. There is one dialog for each machine."""
@@ -50,7 +50,7 @@ class OtherMarkedAgents(NamedTuple):
         if later and will_continue:
             notes.append(("Next", f"Once you confirm, the plan for {later}"))
         elif later:
-            notes.append(("Also marked", f"Not in this plan: {later}"))
+            notes.append(("Accepted", f"Not in this plan: {later}"))
         if self.already_queued:
             notes.append(("Queued", f"Already in the merge queue: {_name_or_count_agents(self.already_queued)}"))
         return Content("\n").join(

@@ -69,7 +69,15 @@ class _MergeQueueEntry(NamedTuple):
         return progress_text.is_fixed(self.merge, self.machine.find_agent_list_entry(self.merge.agent_id))
 
     @property
+    def _needs_new_acceptance(self) -> bool:
+        line = self.machine.find_agent_list_entry(self.merge.agent_id)
+        decision = line.agent.decision if line else None
+        return decision is not None and decision.is_acceptance_outdated
+
+    @property
     def merge_status_text(self) -> str:
+        if self.is_fixed and self._needs_new_acceptance:
+            return f"Fixed. Press {key_label_for('changes', KeyContext.MERGE_QUEUE)} to review what has changed"
         if self.is_fixed:
             verb = "commit" if self.merge.is_commit else "merge"
             return f"Fixed. Press {key_label_for('merge', KeyContext.MERGE_QUEUE)} to {verb} it"
@@ -269,7 +277,7 @@ class MergeQueueDialog(Dialog[None]):
         item = self._selected_merge
         if item is None:
             heading = ""
-            text = f"Mark agents with {key_label_for('mark')} and press {key_label_for('merge')} to land them together."
+            text = f"Accept tasks in their changes, and press {key_label_for('merge')} to land them together."
         else:
             output = self._output if self._output_of and self._output_of.id == item.merge.id else MergeOutputTail()
             heading = item.heading
@@ -323,6 +331,7 @@ class MergeQueueDialog(Dialog[None]):
                 merge.is_offered or (merge.state in _UNSUCCESSFUL and is_listed),
                 "Select a listed agent that was not merged",
             ),
+            "changes": (is_listed, "That task is no longer listed"),
             "undo": self._can_undo(item),
             "delete": (
                 not merge.is_pending,
@@ -344,6 +353,8 @@ class MergeQueueDialog(Dialog[None]):
     def should_show_key_hint(self, name: str) -> bool:
         """Offer no undo below newer work. The key still asks git, since the user may have taken that work back."""
         item = self._selected_merge
+        if name == "changes" and not (item and item.is_fixed):
+            return False
         if name == "undo" and item and is_below_later_landing(item.merge, item.machine.fleet.merges.values()):
             return False
         return super().should_show_key_hint(name)
@@ -384,6 +395,12 @@ class MergeQueueDialog(Dialog[None]):
         if item:
             machine, merge = item
             await machine.run_and_report(DismissFinishedMerge(merge.id))
+
+    async def action_changes(self) -> None:
+        item = self._selected_merge
+        if item:
+            identity = item.machine.prefix_key_with_machine(item.merge.agent_id)
+            await self.app.run_action(f"review_task({identity!r})")
 
     def action_merge(self) -> None:
         item = self._selected_merge

@@ -50,6 +50,6 @@ def _prefer_message(message: str, sent: CommandOutcome) -> CommandOutcome:
 async def _send_back(machine: MachineState, task: TaskToSendBack) -> CommandOutcome:
     source = os.urandom(8).hex()
     line = machine.find_agent_list_entry(task.agent)
-    if line and line.agent.accepts_prompts:  # only this way keeps an acceptance, and has the result checked
+    if line and line.agent.accepts_prompts:  # only this way has the result checked
         return await machine.client.run_command(SendBackTasks(source, (task,)))
     return await follow_up.send_fix_prompt(machine, task.agent, task.prompt, source, from_merge=False)

@@ -212,9 +212,6 @@ def _describe_obstacle(fleet: Fleet, line: AgentListEntry, now: float) -> PagePa
     obstacle = obstacle_text.describe_obstacle(fleet, line)
     if obstacle:
         return PagePart("Needs you", f"{obstacle}.\n{obstacle_text.describe_way_on(line)}.", "blocked")
-    if line.has_unread_resolution:
-        text = "Its agent has resolved a conflict since you accepted it. It stays accepted, and can land."
-        return PagePart("Resolved", text, "blocked")
     decision = line.agent.decision
     if decision and decision.is_acceptance_outdated and line.awaits_decision:
         return PagePart("Changed", "Its files are no longer those that you accepted.", "blocked")

@@ -100,8 +100,6 @@ class TaskDecisions(ActionGroup):
         elif line and line.agent.planned_task:
             self._act_on_planned_task(line, "accept_task")
         elif line and work:
-            # a mark on an earlier version of the work would undo this acceptance
-            self.dashboard.marked.discard(line.identity)
             self.dashboard.last_outcome = None  # the status line is about an earlier task
             accepted.accept(self.machine_state, line, work)
             if line.is_blocked:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
     from sot_tui.fleet.overview import AgentListEntry
-    from sot_tui.screens.reviews.loading import LoadedDiff
+    from sot_tui.screens.reviews.loading import DiffLoader, LoadedDiff
     from sot_tui.screens.window_state import MachineState
 
 _STATE_STYLES = {"warn": "b $error", "removed": "$state-error", "blocked": "b $state-blocked", "done": "$state-done"}
@@ -38,11 +38,11 @@ def _get_base_branch_name(status: GitStatus) -> str:
     return status.base if status.ahead is not None else ""
 
 
-def format_diff_range_tabs(status: GitStatus, selected: DiffRange, cells: int) -> list[tuple[Content, str]]:
+def format_diff_range_tabs(status: GitStatus, loader: DiffLoader, cells: int) -> list[tuple[Content, str]]:
     """Return the label and the click action of each of the three diff tabs."""
     base = _get_base_branch_name(status)
     names = [
-        "Since I last looked",
+        "Since I accepted" if loader.accepted else "Since I last looked",
         f"All since {base}" if base and not base.startswith(WORKTREE_BRANCH_PREFIX) else "All",
         "Not committed",
     ]
@@ -50,7 +50,7 @@ def format_diff_range_tabs(status: GitStatus, selected: DiffRange, cells: int) -
         names[1] = "All"
     return [
         (
-            show.make_sanitized_content(name, "b u" if at == selected.value else "$faint"),
+            show.make_sanitized_content(name, "b u" if at == loader.range.value else "$faint"),
             f"act('next_view', '{at + 1}')",
         )
         for at, name in enumerate(names)
@@ -72,14 +72,15 @@ def format_branch_status_line(loaded: LoadedDiff, viewed_marks: Collection[str],
     return show.make_sanitized_content(" · ".join(filter(None, parts)) if loaded.version.tree else "", "$faint")
 
 
-def list_notices_above_diff(loaded: LoadedDiff, selected: DiffRange, seen_at: float, now: float) -> list[str]:
+def list_notices_above_diff(loaded: LoadedDiff, loader: DiffLoader, now: float) -> list[str]:
     """Return the sentence above the diff: what the diff leaves out or why it is empty."""
     status = loaded.status
     note = loaded.diff.note
     if loaded.version.tree and not loaded.diff.files:
-        base = _get_base_branch_name(status) if selected is not DiffRange.UNCOMMITTED else ""
+        base = _get_base_branch_name(status) if loader.range is not DiffRange.UNCOMMITTED else ""
         note = f"Nothing has changed since {base}" if base else "Everything is committed"
-        if loaded.diff.is_since_seen:
+        if loaded.diff.is_since_seen and not loader.accepted:
+            seen_at = loader.seen.at
             age = f", {summary.format_age(seen_at, now)}" if seen_at else ""
             note = f"Nothing has changed since you last looked{age}"
     return [note] if note else []

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.git.status import GitStatus
@@ -11,6 +11,9 @@ from sot_tui.engine.client import DiffResult, EngineClient, ReadDiff, ReadFileLi
 from sot_tui.screens.reviews.threads import run_in_daemon_thread
 from sot_tui.work import diff
 from sot_tui.work.reviews.values import DiffRange, ReviewDiff, ReviewedVersion
+
+if TYPE_CHECKING:
+    from sot_tui.base.git.decisions import Decision
 
 
 class LoadedDiff(NamedTuple):
@@ -29,17 +32,28 @@ def make_empty_diff_with_note(note: str, status: GitStatus | None = None) -> Loa
     return LoadedDiff(status or GitStatus(), ReviewedVersion(), ReviewDiff(note=note), {})
 
 
+def _find_accepted_version(decision: Decision | None) -> ReviewedVersion | None:
+    work = decision.work if decision and decision.accepted_version else None
+    return ReviewedVersion(work.tree, work.fork, work.branch) if work and work.tree and work.fork else None
+
+
 class DiffLoader:
     """Loads the diffs of one folder through an engine, which may be on another machine."""
 
-    def __init__(self, client: EngineClient, folder: str) -> None:
+    def __init__(self, client: EngineClient, folder: str, decision: Decision | None = None) -> None:
         self._client = client
         self.folder = folder
         self.range = DiffRange.SINCE_SEEN
         self.seen = ReviewedVersion()
         """What the user had seen before this screen was opened."""
+        self.accepted = _find_accepted_version(decision)
         self.first_paths: set[str] = set()
         """The files that come before the others."""
+
+    @property
+    def baseline(self) -> ReviewedVersion:
+        """What the first tab compares with. A change to accepted work stays there until it is accepted too."""
+        return self.accepted or self.seen
 
     async def load_diff(self, *, quick: bool = False, current: LoadedDiff | None = None) -> LoadedDiff:
         """Load the diff for the selected tab. If `current` is still up to date, its parsed lines are reused.
@@ -48,7 +62,7 @@ class DiffLoader:
         note.
         """
         known_version = current.status.version if current and current.version.tree else ""
-        result = await self._client.run_command(ReadDiff(self.folder, self.range, self.seen, quick, known_version))
+        result = await self._client.run_command(ReadDiff(self.folder, self.range, self.baseline, quick, known_version))
         # A status without a time was never read.
         if not result.status.at:
             raise UnreadableError(result.error)
@@ -68,13 +82,14 @@ class DiffLoader:
         """Return the changes that are not new, with a note that says so, or `empty` if there are none."""
         if empty.status.totals and empty.status.totals.files:
             diff_range = DiffRange.SINCE_BASE
-            note = "No new changes since you last looked. Showing all changes"
+            news = "Its own change is as you accepted it" if self.accepted else "No new changes since you last looked"
+            note = f"{news}. Showing all changes"
         elif empty.status.earlier_files:
             diff_range = DiffRange.UNCOMMITTED
             note = "These changes were there before the agent started"
         else:
             return empty
-        older = await self._client.run_command(ReadDiff(self.folder, diff_range, self.seen, quick=True))
+        older = await self._client.run_command(ReadDiff(self.folder, diff_range, self.baseline, quick=True))
         if not older.diff:
             return empty
         if older.status.version != empty.status.version:

@@ -58,7 +58,7 @@ class OpenTask:
         self.was_visited = False
         self.last_review = self.agent_review
         self.last_delivery_state: object = None
-        self.loader = DiffLoader(self._machine.client, self.folder)
+        self.loader = DiffLoader(self._machine.client, self.folder, line.agent.decision)
         self.comments = ReviewComments(self._machine, self.folder)
         self.commenting = CommentActions(
             screen, self.comments, surface.diff, surface.files, surface.show_comments, surface.comment_field

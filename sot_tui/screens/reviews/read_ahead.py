@@ -28,7 +28,7 @@ class TaskReading:
         self.failure = FailureOutput()
         self._machine = machine
         self._line = line
-        self._loader = DiffLoader(machine.client, line.agent.work_folder)
+        self._loader = DiffLoader(machine.client, line.agent.work_folder, line.agent.decision)
         self._diff: LoadedDiff | None = None
         self.page_read = asyncio.create_task(self._read_page(width))
 
@@ -46,10 +46,10 @@ class TaskReading:
         with suppress(UnreadableError):  # the task's own screen tries again, and reports it
             self._diff = await self._loader.load_diff(quick=True)
 
-    def find_diff(self, diff_range: DiffRange, seen: ReviewedVersion) -> LoadedDiff | None:
+    def find_diff(self, diff_range: DiffRange, baseline: ReviewedVersion) -> LoadedDiff | None:
         """Return the diff that was read ahead, if it is the one asked for and the work is not known to have changed."""
         loaded = self._diff
         git = find_git_status(self._machine.fleet, self._line)
         if loaded is None or git is None or not loaded.version.tree or git.version != loaded.status.version:
             return None
-        return loaded if (diff_range, seen) == (self._loader.range, self._loader.seen) else None
+        return loaded if (diff_range, baseline) == (self._loader.range, self._loader.baseline) else None

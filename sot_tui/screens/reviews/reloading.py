@@ -87,13 +87,15 @@ class DiffReloader(ActionGroup):
             return make_empty_diff_with_note("")
         await self._load_review()
         self.mark_untested_changes()
-        # Findings and untested changes refer to all of the work, not only to what is new.
-        if self._commenting.findings.undecided_ids or self._view.untested:
+        # Findings and untested changes refer to all of the work, not only to what is new. But they must not bury what
+        # has changed since the user accepted it.
+        has_concerns = bool(self._commenting.findings.undecided_ids or self._view.untested)
+        if has_concerns and not self._loader.accepted:
             self._loader.range = DiffRange.SINCE_BASE
         self.requested.set()
         # Comments may have to follow their lines, and untested changes decide the order of the files.
         if not (self._comments.by_id or self._view.untested):
-            read_ahead = self._reading.find_diff(self._loader.range, self._loader.seen)
+            read_ahead = self._reading.find_diff(self._loader.range, self._loader.baseline)
             if read_ahead:
                 return read_ahead
         try:

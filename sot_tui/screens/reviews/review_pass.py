@@ -41,7 +41,6 @@ class DecidedTask(NamedTuple):
     verdict: Verdict
     status: TaskStatus
     """The task's status when it was decided."""
-    had_unread_resolution: bool
 
 
 class ReviewPass:
@@ -83,8 +82,7 @@ class ReviewPass:
         earlier = self._latest.get(line.identity)
         if earlier and earlier.verdict in {Verdict.SKIPPED, Verdict.SENT_BACK}:
             is_newer = (task.since or 0.0) > (earlier.status.since or 0.0)
-            is_resolved_since = line.has_unread_resolution and not earlier.had_unread_resolution
-            return task.cause is not earlier.status.cause or is_newer or is_resolved_since
+            return task.cause is not earlier.status.cause or is_newer
         return True
 
     def list_waiting(self, current: str) -> list[AgentListEntry]:
@@ -126,7 +124,7 @@ class ReviewPass:
     def record(self, line: AgentListEntry, verdict: Verdict) -> None:
         """Remember a decision. `line` is the task as it was before."""
         if line.task_status:
-            decided = DecidedTask(line.identity, verdict, line.task_status, line.has_unread_resolution)
+            decided = DecidedTask(line.identity, verdict, line.task_status)
             self._set_decided([*self._decided, decided])
 
     @property

@@ -350,7 +350,7 @@ class ChangesScreen(BaseScreen[None]):
         is_partial = shown.diff.is_since_seen or task.loader.range is not DiffRange.SINCE_SEEN
         range_tabs = self.get_cached_child("changes-views", show.ClickableButtonLine)
         range_tabs.display = not task.is_closed and (is_partial or not task.has_page)
-        tabs = header.format_diff_range_tabs(shown.status, task.loader.range, width - sidebar - _PADDING_CELLS)
+        tabs = header.format_diff_range_tabs(shown.status, task.loader, width - sidebar - _PADDING_CELLS)
         range_tabs.set_buttons(tabs, gap=_TAB_GAP_CELLS)
         branch_line = self.get_cached_child("changes-facts", show.SanitizedTextWidget)
         branch_line.display = not task.is_closed and (bool(shown.status.notes) or not task.has_page)
@@ -371,7 +371,7 @@ class ChangesScreen(BaseScreen[None]):
     def _list_notes(self, entry: AgentListEntry | None, *, is_partial: bool) -> list[str]:
         task = self.open_task
         shown = task.diffs.shown
-        notes = header.list_notices_above_diff(shown, task.loader.range, task.loader.seen.at, self.machine_state.now())
+        notes = header.list_notices_above_diff(shown, task.loader, self.machine_state.now())
         has_check = bool(entry and entry.check)
         has_no_changes = bool(shown.version.tree) and not shown.diff.files and not is_partial
         if has_check and has_no_changes:
@@ -541,10 +541,10 @@ class ChangesScreen(BaseScreen[None]):
 
         For the accepted tasks this screen is closed first, because their progress is shown in the agent list.
         """
-        if accepted.list_accepted(self.machine_state.dashboard):
+        entries = accepted.list_accepted(self.machine_state.dashboard)
+        if entries:
             self._record_visit()
             self.dismiss()
-            entries = accepted.list_marked_or_accepted(self.machine_state)
             open_merge_dialog(self.app, self.dashboard.local, entries)
             return
         line = self._round.find_task_to_take_out() or self.open_task.line
@@ -638,7 +638,7 @@ class ChangesScreen(BaseScreen[None]):
         entry = task.line
         if entry:
             task.diffs.mark_shown_diff_seen()
-            accepted.unmark(self.machine_state, entry)
+            accepted.withdraw(self.machine_state, entry)
             task.comments.send_task = asyncio.create_task(task.comments.send(entry))
             if task.has_page:
                 task.decisions.go_on_after(entry, task.comments.send_task)

@@ -50,7 +50,7 @@ def does_merge_key_commit(git: GitStatus | None, line: AgentListEntry) -> bool:
 
 
 def label_merge_key(dashboard: DashboardState, chosen: Sequence[AgentListEntry], current: AgentListEntry | None) -> str:
-    """Return the merge key's hint. It acts on the `chosen` agents, which are marked or accepted, else on `current`."""
+    """Return the merge key's hint. It acts on the `chosen` tasks, which are accepted, or else on `current`."""
     line = chosen[0] if chosen else current
     if line and line.is_offered:
         return "fetch"

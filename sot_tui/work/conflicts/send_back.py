@@ -13,8 +13,6 @@ from sot_tui.work.branches import base_branch
 from sot_tui.work.conflicts.changelog import is_changelog
 from sot_tui.work.merges import prompts
 from sot_tui.work.reviews.objects import ReviewDiffReader
-from sot_tui.work.reviews.store import ReviewStore
-from sot_tui.work.reviews.values import ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -98,11 +96,8 @@ def prepare_round(
 
     The result maps a position in `tasks` to the prompt and the position of the task to wait for, or None. It is in the
     order in which to queue the prompts. A task that waits is also recorded as building on the other's branch.
-
-    Each prompted task's present work counts as seen from now on, so that its next review shows only what the agent
-    resolved.
     """
-    reader = ReviewDiffReader(environ, writes=True)
+    reader = ReviewDiffReader(environ, writes=False)
     try:
         snapshots = [reader.take_snapshot(task.folder) for task in tasks]
     finally:
@@ -132,8 +127,6 @@ def prepare_round(
             prompt = prompts.build_follow_prompt(branch, method, task.problem, has_changelog=has_changelog)
             if origin and branch != snapshot.base:
                 base_branch.write_worktree_origin(snapshot.work_tree.git_folder, origin._replace(builds_on=branch))
-        seen = ReviewedVersion(snapshot.tree, snapshot.fork, snapshot.work_tree.branch)
-        ReviewStore(environ, task.folder).save_last_reviewed_version(seen)
         steps[position] = prompt, after
     return steps
 

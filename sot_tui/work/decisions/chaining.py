@@ -146,4 +146,4 @@ class _Chain:
             waiting = worktrees.WorktreeOrigin(checkout.base, start, fallbacks, base, checkout.dropped)
             base_branch.write_worktree_origin(checkout.git_folder, waiting)
         prompt = prompts.build_rebase_prompt(checkout.branch, base, result.onto, result.boundary, result.files)
-        return Remedy(prompt=prompt, folder=checkout.top, is_conflict=True)
+        return Remedy(prompt=prompt, folder=checkout.top)

@@ -15,6 +15,7 @@ from sot_tui.work.decisions import recording
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.decisions.rejected import RejectedWorkFinder
 from sot_tui.work.reviews.objects import ReviewDiffReader
+from sot_tui.work.reviews.values import DiffRange, ReviewedVersion
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -95,9 +96,14 @@ def _compare_with_acceptance(decision: Decision, checkout: Checkout, only: Colle
 
 def _list_late_changes(reader: ReviewDiffReader, snapshot: GitSnapshot, decision: Decision) -> list[str] | None:
     """Name the files that differ from the accepted ones. None if those are no longer stored."""
-    if decision.work is None or decision.work.tree is None:
+    work = decision.work
+    if work is None or work.tree is None:
         return None
     try:
-        return [file.path for file in reader.list_changes_since(snapshot, decision.work.tree)]
+        if work.fork and recording.is_task_branch(snapshot.work_tree, work.branch):
+            # What came from the base is not the task's change, but what the task has dropped of it is.
+            news = reader.build_diff(snapshot, DiffRange.SINCE_SEEN, ReviewedVersion(work.tree, work.fork, work.branch))
+            return [entry.file.path for entry in news.files]
+        return [file.path for file in reader.list_changes_since(snapshot, work.tree)]
     except SotError:
         return None

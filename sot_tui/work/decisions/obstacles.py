@@ -28,8 +28,6 @@ class Remedy(NamedTuple):
     prompt: str | None = None
     folder: str | None = None
     """The checkout that the prompt is about. It may be that of a task below, which has to be moved first."""
-    is_conflict: bool = False
-    """The prompt asks only to resolve a conflict, which keeps an acceptance."""
     refusal: str | None = None
     """Why nothing more can be done. The moves have been made all the same."""
 
@@ -53,7 +51,7 @@ def make_finder(context: MergeContext, checkout: Checkout) -> RejectedWorkFinder
 def _ask_to_return_to_branch(checkout: Checkout) -> Remedy | None:
     operation = checkout.read_operation()
     if operation:
-        return Remedy(prompt=prompts.build_finish_operation_prompt(operation), folder=checkout.top, is_conflict=True)
+        return Remedy(prompt=prompts.build_finish_operation_prompt(operation), folder=checkout.top)
     if not checkout.branch:
         return Remedy(prompt=prompts.RETURN_TO_BRANCH, folder=checkout.top)
     return None
@@ -65,11 +63,11 @@ def _ask_to_resolve(checkout: Checkout) -> Remedy:
     plan = planning.plan_merge_of_committed_work(checkout._replace(head=work), ())._replace(uncommitted_files=names)
     if plan.result.conflicts:
         prompt = prompts.build_resolve_conflicts_prompt(plan, plan.result.conflicts, plan.default_method)
-    elif plan.defects.files_with_markers:
+    elif any(plan.defects):
         prompt = prompts.build_fix_defects_prompt(plan, plan.defects)
     else:
         return Remedy()
-    return Remedy(prompt=prompt, folder=checkout.top, is_conflict=True)
+    return Remedy(prompt=prompt, folder=checkout.top)
 
 
 def _move_chain(context: MergeContext, last: Checkout) -> Remedy:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 
+from sot_tui.base.errors import SotError
 from sot_tui.base.git.decisions import DecidedWork
 from sot_tui.base.git.folder_ids import ensure_folder_id, read_folder_id
 from sot_tui.base.git.known_repositories import find_former_location
@@ -87,10 +89,28 @@ def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:
         branch=sanitize_line(checkout.branch or base_branch.find_branch_under_operation(checkout.git_folder)),
     )
     if not is_rejected:
-        return work._replace(tree=snapshot.tree)
+        return work._replace(tree=snapshot.tree, fork=snapshot.fork)
     if is_task_branch(checkout, work.branch):
         work = work._replace(worktree=ensure_folder_id(checkout.git_folder))
     return work._replace(commits=_list_own_commits(checkout, work.branch))
+
+
+def is_acceptance_used_up(environ: Mapping[str, str], decision: Decision, snapshot: GitSnapshot) -> bool:
+    """Return whether a checkout's changed files are new work, and not another version of the accepted work.
+
+    They are once the accepted work has landed, and in a shared checkout, which goes on to hold other work.
+    """
+    checkout = snapshot.work_tree
+    if not is_task_branch(checkout, checkout.branch):
+        return True
+    work = decision.work
+    if not (work and work.tree and work.fork):
+        return False
+    try:
+        with closing(ReviewDiffReader(environ, writes=False)) as reader:
+            return reader.does_base_contain(snapshot, work.fork, work.tree)
+    except SotError, OSError:
+        return False
 
 
 def _list_own_commits(checkout: Checkout, branch: str) -> tuple[str, ...]:

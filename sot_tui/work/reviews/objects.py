@@ -15,7 +15,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import changes, diff, git
+from sot_tui.work import changes, diff, git, tree_edits
 from sot_tui.work.reviews import views
 from sot_tui.work.reviews.store import reviews_folder
 from sot_tui.work.timed_process import GitReader
@@ -62,6 +62,13 @@ class ReviewDiffReader:
     def list_changes_since(self, snapshot: GitSnapshot, tree: str) -> tuple[ChangedFile, ...]:
         """List the files in which a snapshot differs from an earlier one's tree. Raises UnreadableError."""
         return changes.diff_trees(self._create_git_reader(snapshot.work_tree), tree, snapshot.tree, snapshot.omitted)
+
+    def does_base_contain(self, snapshot: GitSnapshot, fork: str, tree: str) -> bool:
+        """Return whether a snapshot's base has the whole change from `fork` to `tree`. Raises UnreadableError."""
+        reader = self._create_git_reader(snapshot.work_tree)
+        base = snapshot.base_commit or snapshot.fork
+        merged = tree_edits.merge_trees(reader, fork, base, tree)
+        return not merged.conflicts and not changes.diff_trees(reader, base, merged.tree)
 
     def read_blob_lines(self, work_tree: Checkout, blob: str) -> list[str]:
         """Return the lines of a git blob. Raises UnreadableError if git fails, and RefusedError for a bad id."""

@@ -53,8 +53,10 @@ def assert_record_of_tasks_keeps_landed_lines_out_of_a_plan():
     assert "shop/ship@atlas" in output
 
 
-def assert_resolution_of_an_accepted_task_is_unread(running):
-    assert "You have not reviewed how its conflict was resolved" in running.run("merge", "@shop/tax", "--dry-run")
+def assert_unread_resolution_needs_a_new_acceptance():
+    code, output = run("sot-tui merge @shop/tax --dry-run", "shop", both=True)
+    assert code == 1
+    assert "has changed since you accepted it" in output
 
 
 def assert_landing_from_the_server_is_known_to_its_undo():
@@ -84,9 +86,9 @@ def assert_only_the_task_that_was_shown_can_be_accepted(running):
     wait_for_phases(running, accepted=["coupons"])
 
 
-def assert_kept_text_of_a_finished_task_goes_into_its_commit(running):
+def assert_kept_text_of_a_finished_task_stays_out_of_its_commit(running):
     running.run("merge", "@shop/coupons", "--commit", "--squash", "--yes")
-    assert "One coupon for each order." in git(running.project, "log", "-1", "--format=%B")
+    assert "One coupon for each order." not in git(running.project, "log", "-1", "--format=%B")
 
 
 def test_daemon_takes_over_the_stored_day(running):
@@ -94,12 +96,12 @@ def test_daemon_takes_over_the_stored_day(running):
     assert_drafts_keep_their_condition_and_their_merge(running)
     assert_both_agents_run_again_and_share_their_checkout(running)
     assert_record_of_tasks_keeps_landed_lines_out_of_a_plan()
-    assert_resolution_of_an_accepted_task_is_unread(running)
+    assert_unread_resolution_needs_a_new_acceptance()
     assert_landing_from_the_server_is_known_to_its_undo()
     assert_proposal_waits_for_the_user(running)
     assert_file_that_was_left_out_stays_out_of_the_next_commit(running)
     assert_only_the_task_that_was_shown_can_be_accepted(running)
-    assert_kept_text_of_a_finished_task_goes_into_its_commit(running)
+    assert_kept_text_of_a_finished_task_stays_out_of_its_commit(running)
 
 
 def test_interrupted_merge_lands_with_the_text_that_the_user_saw(whole_day):

@@ -15,7 +15,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
-from sot_tui.base.git.decisions import DecidedWork, Decision, Resolution
+from sot_tui.base.git.decisions import DecidedWork, Decision
 from sot_tui.base.git.offers import Offer, OfferedTask
 from sot_tui.base.git.status import ChangedFile, ChangedFileAndLineCounts, GitStatus, PredictedConflict
 from sot_tui.base.git.turn_mark import TurnMark
@@ -137,7 +137,6 @@ def mapping(of: st.SearchStrategy[Any]) -> st.SearchStrategy[Mapping[str, Any]]:
 WHEN = st.builds(StartCondition, TEXT, NUMBER, TEXT, TEXT)
 PROMPT = st.builds(QueuedPrompt, TEXT, TEXT, NUMBER, when=WHEN)
 WORK = st.none() | st.builds(DecidedWork, TEXT, TEXT, TEXT, st.none() | TEXT, st.tuples(TEXT))
-RESOLUTION = st.none() | st.builds(Resolution, TEXT, NUMBER, NUMBER, NUMBER)
 
 
 def make_check(state, text, at, names):
@@ -205,9 +204,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     hand_overs=mapping(TEXT),
     started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), TIME, TEXT, TIME, st.tuples(TEXT))),
     decisions=mapping(
-        st.builds(
-            Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, RESOLUTION, WORK, st.tuples(TEXT), MARK, MARK, st.tuples(NUMBER)
-        )
+        st.builds(Decision, TEXT, TEXT, NUMBER, TEXT, NUMBER, WORK, st.tuples(TEXT), MARK, MARK, st.tuples(NUMBER))
     ),
     turns=mapping(st.builds(AgentTurn, st.sampled_from(TurnState), MARK, NUMBER, NUMBER, NUMBER, COUNT, NUMBER)),
     last_turn_number=COUNT,

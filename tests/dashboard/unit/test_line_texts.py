@@ -298,5 +298,5 @@ async def test_read_only_dashboard_names_no_key_below_an_ended_terminal():
 
 async def test_explanation_of_marks_leaves_out_the_keys_that_would_be_refused():
     window = Window({"api": "o"}, "api")
-    window.selection.toggle_mark(lambda name: name not in {"reply", "merge"})
+    window.selection.toggle_mark(lambda name: name != "reply")
     assert window.state.dashboard.last_outcome.message == "1 marked: w shows them, x ends them, esc unmarks"

@@ -146,9 +146,13 @@ def edit_work(window, version):
     change(window.scene, git={folder: window.scene.fleet.git[folder]._replace(version=version)})
 
 
+def accept_tax(window):
+    accepted.accept(window.state, window.entry(TAX), window.scene.fleet.git[find_folder("tax")])
+
+
 async def test_accepted_work_is_not_merged_after_it_changes():
     window = Window(tasks("tax"), TAX)
-    window.selection.toggle_mark()
+    accept_tax(window)
     window.refresh()
     assert window.selection.entries_to_merge
     edit_work(window, "unseen")
@@ -162,7 +166,7 @@ async def test_accepting_keeps_the_accepted_work_of_a_machine_that_is_not_listed
     remote = window.entry(CART).identity
     window.state.update_agent_marks(remote, accepted="cart")
     window.state.dashboard.remove_machine("atlas")
-    window.selection.toggle_mark()
+    accept_tax(window)
     window.state.dashboard.add_machine("atlas", tasks("cart"))
     assert len(accepted.list_accepted(window.state.dashboard)) == 2
 

@@ -89,11 +89,10 @@ def test_conflicting_lock_file_lands_only_if_its_tool_succeeds_and_keeps_both_si
 def test_follower_that_is_sent_back_keeps_its_failure_and_gets_its_base(repo, monkeypatch):
     for tree in (repo.a, repo.b):
         repo.write(tree, {"one": f"{tree.name}\n"})
-    saved = []
-    monkeypatch.setattr(ReviewStore, "save_last_reviewed_version", lambda _, version: saved.append(version.branch))
     tasks = [send_back.ReturningTask(str(tree), "Fix the test", is_conflict=False) for tree in (repo.a, repo.b)]
     prompt, after = send_back.prepare_round(os.environ, tasks, "merge")[1]
-    assert (after, "git merge wt/a" in prompt, "Fix the test" in prompt, saved) == (0, True, True, ["wt/a", "wt/b"])
+    assert (after, "git merge wt/a" in prompt, "Fix the test" in prompt) == (0, True, True)
+    assert not ReviewStore(os.environ, str(repo.a)).load_last_reviewed_version().tree, "nobody has seen its work"
     assert base_branch.read_worktree_origin(repo.planned("b").work_tree.git_folder).builds_on == "wt/a"
     steps = send_back.prepare_round(os.environ, [tasks[0], tasks[1]._replace(is_conflict=True)], "merge")
     assert [(position, after) for position, (_, after) in steps.items()] == [(1, None), (0, 1)]

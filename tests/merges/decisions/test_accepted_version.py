@@ -48,6 +48,14 @@ def test_late_file_is_named_and_refused_each_time_while_the_others_land(project,
     assert list_files(project) == ["a", "b"]
 
 
+def test_refusal_names_what_a_resolution_has_dropped_and_not_what_came_from_the_base(project, user):
+    folder = project.agent("a", {"fruit": "pears\n"})
+    user.accept("a")
+    project.save(project.work, {"fruit": "apples\n", "theirs": "x\n"})
+    project.git("merge", "-Xours", "--no-edit", "main", at=folder)
+    assert "wt/a has changed since you accepted it: fruit. Accept it again" in project.merge("a", code=1)
+
+
 def test_queue_refuses_a_late_commit(project, machine, user):
     project.agent("a")
     user.accept("a")

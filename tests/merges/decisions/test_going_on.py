@@ -13,6 +13,7 @@ from tests.merges.decisions.people import list_files, read_phases, start_chain, 
 from tests.merges.decisions.test_screens import open_on_idle_agents, press_on, see, wait_for_cause
 from tests.merges.project import LONG_AGO, files_in
 from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.merging import accept_tasks
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate, sweep
 
@@ -242,7 +243,7 @@ async def test_merge_dialog_has_a_conflict_between_its_tasks_resolved(project, c
     start_rivals(project)
     async with open_on_idle_agents(project, comm_home) as opened:
         for name in "ab":
-            await press_on(opened, name, "plus")
+            await accept_tasks(opened, name)
             await wait_for_cause(opened, name, Cause.ACCEPTED)
         await opened.pilot.press("M")
         await see(opened, "r resolve first")
@@ -258,7 +259,7 @@ async def test_task_left_out_of_a_request_goes_on_from_its_rival_and_joins_that_
     start_rivals(project)
     async with open_on_idle_agents(project, comm_home) as opened:
         for name in "ab":
-            await press_on(opened, name, "plus")
+            await accept_tasks(opened, name)
             await wait_for_cause(opened, name, Cause.ACCEPTED)
         await opened.pilot.press("M")
         await see(opened, "(y)")
@@ -271,7 +272,8 @@ async def test_task_left_out_of_a_request_goes_on_from_its_rival_and_joins_that_
         await opened.until(lambda: "git rebase --onto" in str(read_inbox(comm_home, "b")))
         resolve_as_asked(project, "b", str(read_inbox(comm_home, "b")))
         project.git("config", "sot-tui.method", "merge")  # as if the user had chosen the request in the dialog
-        await press_on(opened, "b", "plus")
+        await wait_for_cause(opened, "b", Cause.NO_CHECK)
+        await accept_tasks(opened, "b")
         await wait_for_cause(opened, "b", Cause.ACCEPTED)
         await opened.pilot.press("M")
         await see(opened, "Send 2 tasks as one pull request")

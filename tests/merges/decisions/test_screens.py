@@ -9,6 +9,7 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from tests.merges.decisions.people import list_files, start_chain
 from tests.merges.project import LONG_AGO
 from tests.support.screens.mail_fixtures import read_inbox
+from tests.support.screens.merging import accept_tasks
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
@@ -70,7 +71,7 @@ async def test_dialog_names_a_late_file_and_opens_the_review(project, comm_home)
     project.git("config", "sot-tui.check", "true")
     folder = project.agent("a")
     async with open_on_idle_agents(project, comm_home) as opened:
-        await press_on(opened, "a", "plus")
+        await accept_tasks(opened, "a")
         await wait_for_cause(opened, "a", Cause.ACCEPTED)
         project.register_agent("a", last_seen=LONG_AGO)
         project.write(folder, {"scratch.txt": "tried by hand\n"})
@@ -87,7 +88,7 @@ async def test_dialog_names_a_late_file_and_opens_the_review(project, comm_home)
 async def test_conflict_and_then_an_unfinished_merge_need_the_user_and_go_back_with_one_key(project, comm_home):
     folder = project.agent("a")
     async with open_on_idle_agents(project, comm_home) as opened:
-        await press_on(opened, "a", "plus")
+        await accept_tasks(opened, "a")
         await wait_for_cause(opened, "a", Cause.ACCEPTED)
         project.save(project.work, {"a": "theirs\n"})
         await see(opened, "It conflicts with main in a")
@@ -100,6 +101,48 @@ async def test_conflict_and_then_an_unfinished_merge_need_the_user_and_go_back_w
         await see(opened, "Send back")
         await opened.pilot.press("r")
         await opened.until(lambda: "while a merge is under way" in str(read_inbox(comm_home, "a")))
+
+
+async def test_marked_work_is_neither_accepted_nor_merged_in_place_of_the_selected_task(project, comm_home):
+    project.git("config", "sot-tui.check", "true")
+    for name in "ab":
+        project.agent(name)
+    async with open_on_idle_agents(project, comm_home) as opened:
+        await press_on(opened, "a", "plus")
+        await see(opened, "1 marked")
+        await press_on(opened, "b", "M")
+        await see(opened, "Merge wt/b into main")
+        await see(opened, "(y)")
+        await opened.pilot.press("y")
+        await see(opened, "Merged wt/b")
+        assert not opened.fleet.decisions
+    assert list_files(project) == ["b"]
+
+
+async def test_page_opens_at_what_a_resolution_has_changed_until_that_is_accepted(project, comm_home):
+    project.git("config", "sot-tui.check", "true")
+    project.save(project.work, {"fruit": "figs\n"})
+    folder = project.agent("a", {"fruit": "figs\npears\n", "own": "read already\n"})
+    async with open_on_idle_agents(project, comm_home) as opened:
+        await accept_tasks(opened, "a")
+        await wait_for_cause(opened, "a", Cause.ACCEPTED)
+        project.save(project.work, {"fruit": "figs\napples\n"})
+        project.git("merge", "--strategy=ours", "--no-edit", "main", at=folder)
+        project.save(folder, {"extra": "nobody asked\n"})
+        await opened.pilot.resize_terminal(100, 50)
+        for _ in range(2):  # looking at the change does not settle it
+            await press_on(opened, "a", "f")
+            for text in ("Since I accepted", "- apples", "+ nobody asked"):
+                await see(opened, text)
+            assert "read already" not in opened.screen_text()
+            await opened.pilot.press("escape")
+        await press_on(opened, "a", "f")
+        await see(opened, "- apples")
+        await opened.pilot.press("a", "M")
+        await see(opened, "(y)")
+        await opened.pilot.press("y")
+        await see(opened, "Merged wt/a")
+    assert list_files(project) == ["extra", "fruit", "own"]
 
 
 async def test_rejecting_a_sent_task_says_that_the_request_still_has_it(project, comm_home, colleague):

@@ -4,6 +4,7 @@ import pytest
 
 from tests.support.screens.fleets import NOW
 from tests.support.screens.merge_scene import NAMES, MergeScene
+from tests.support.screens.merging import plan_together
 from tests.support.screens.pictures import assert_snapshot_when
 from tests.support.screens.scenes import open_scene, press
 
@@ -13,7 +14,7 @@ PICTURES = {
     "plan-details": ("M", "M|I", "Conflicts"),
     "plan-commit": ("M", "M|S M", "Commit as"),
     "target": ("S", "M|B", "which branch"),
-    "several": ("S M XL", "M", "4 tasks"),
+    "several": ("S M XL", "", "4 tasks"),
     "queue": ("S M L", "L", "test_totals.py"),
     "queue-failure": ("M", "L|k", "sends this prompt"),
     "list": ("M L", "", "L shows the queue"),
@@ -31,7 +32,7 @@ async def test_merge_picture(name, size, svg, txt):
     async with open_scene(scene, SIZES[size], "sot-mono" if size == "S" else "sot-dark") as one:
         one.nav.select("shop-wt-coupons-box")
         if name == "several":
-            one.app.dashboard.marked.update(f"row:shop-wt-{agent}" for agent in NAMES)
+            await plan_together(one, [f"row:shop-wt-{agent}" for agent in NAMES])
         first, _, then = keys.partition("|")
         await press(one, *first.split())
         if then:

@@ -136,7 +136,4 @@ def test_merge_key_opens_no_new_plan_for_work_that_is_queued_or_has_a_pull_reque
     monkeypatch.setattr(opening, "find_git_status", lambda *_: None)
     for is_blocked, dialog in ((False, "PullRequestDialog"), (True, "MergeDialog")):
         assert open_for(SimpleNamespace(agent=agent, machine="", identity="row:b", is_blocked=is_blocked)) == dialog
-    window.dashboard.marked.add("row:b")
     assert open_for(window.find_agent_list_entry("row:b")) == "MergeDialog"
-    opened[-1][1](None)
-    assert window.dashboard.marked == {"row:b"}

@@ -17,6 +17,7 @@ from sot_tui.screens.conversation.values import Transcript
 from sot_tui.screens.list.titles import LineTitle, _split_where_they_differ
 from sot_tui.screens.results.exchanges import read_first_and_last_exchange
 from tests.support.screens.fleets import NOW, unread_summary
+from tests.support.screens.merging import accept_tasks
 from tests.support.screens.night import TASKS, Night, open_night
 from tests.support.screens.scenes import Scene, open_scene, press
 
@@ -148,7 +149,8 @@ async def test_list_is_the_phases_and_neither_a_look_nor_the_cursor_moves_anythi
             width,
         )
         opened.nav.select("row:shop-wt-cart-py")
-        await press(opened, "plus", "j")
+        await accept_tasks(opened, "row:shop-wt-cart-py")
+        await press(opened, "j")
         opened.lines.allow_immediate_reordering()
         await opened.until(lambda: " Accepted" in opened.screen_text())
         assert "2 to review   1 accepted" in opened.widget_text("#top")

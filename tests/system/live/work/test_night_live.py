@@ -110,7 +110,13 @@ def merge_in_the_morning(window, count):
     window.press("/")
     window.type("is:passed")
     window.wait_for_text_gone("stays")
-    window.press("Enter", "Home", *["+", "j"] * count, "M")
+    window.press("Enter", "Home", "f")
+    for number in range(1, count + 1):
+        window.wait_for_text(f"{number} of {count}")
+        window.wait_for_text("a accept")
+        window.press("a")
+    window.wait_for_text(f"{count} tasks to merge")
+    window.press("M")
     window.wait_for_text(f"Merge {count} tasks")
     window.confirm_merge()
 
