@@ -14,14 +14,10 @@ from sot_tui.work.merges import undo
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from sot_tui.work.merges.context import MergeContext
 
 
-def undo_landing(
-    context: MergeContext, plan: undo.UndoPlan, why_not_user: Callable[[], str] = lambda: ""
-) -> MergeResult:
+def undo_landing(context: MergeContext, plan: undo.UndoPlan) -> MergeResult:
     """Undo the landing that the user was shown. Failures are returned, not raised."""
     record = plan.record
     if not record.machine:
@@ -31,7 +27,7 @@ def undo_landing(
         link = links.find_link_of_project(os.environ, os.path.realpath(plan.repo.main.path), record.machine)
         if link is None or not stored.find_machine(stored.list_machines(context.home, os.environ), link.machine):
             return _undo_here(context, plan)  # the user has removed that machine
-        with Server(context.home, link.machine, why_not_user) as server:
+        with Server(context.home, link.machine) as server:
             # A task that has started from the landing there would bring its work back.
             blocker = server.survey(SurveyQuestion(link.copy, record.target, undo_commit=record.new)).undo_blocker
             if blocker:

@@ -10,6 +10,7 @@ from sot_tui.work.merges import landing
 from sot_tui.work.merges.context import MergeContext
 from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.planning import plan_merge
+from tests.support.approvals import approve_commands
 from tests.support.screens.real_engine import put_entries
 from tests.worktrees.e2e.test_worktrees import Repository
 
@@ -42,6 +43,12 @@ class Project(Repository):
         self.git("add", "--force", "--", *files, at=at)
         self.git("commit", "-qm", f"Write {' '.join(files)}", at=at)
 
+    def run(self, *words, **options):
+        """Run a command. `merge` runs for a user who has approved the project's commands, unlike with `box.run`."""
+        if words[0] == "merge":
+            approve_commands(self.work, self.box.env)
+        return super().run(*words, **options)
+
     def merge(self, name, *args, code=0, **environ):
         return " ".join("".join(self.run("merge", f"@{name}", *args, code=code, **environ)).split())
 
@@ -67,6 +74,7 @@ class Project(Repository):
 
         Waits for that git process to finish, and returns the command's exit code.
         """
+        approve_commands(self.work, self.box.env)
         env = {**self.box.env, "PATH": self.wrap_git(KILL_SCRIPT), **environ}
         shim = self.box.comm.parent / "bin/git"
         shim.with_suffix(".count").write_text("0\n")

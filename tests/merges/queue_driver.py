@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 
+from tests.support.approvals import approve_commands
 from tests.support.polling import until
 
 
@@ -12,10 +13,12 @@ def wait_until_listed(machine, *names):
 
 
 def build_requests(machine, *names, into="", **choices):
-    """Plan the merges of these agents, and return what confirming the plan would send."""
+    """Plan the merges of these agents, approve their commands, and return what confirming the plan would send."""
     wait_until_listed(machine, *names)
     planned = machine.run_engine_command("plan_merges", agents=names, into=into)
     assert not planned["fault"], planned
+    for repository in {preview["shown"]["repository"] for preview in planned["previews"] if preview["shown"]}:
+        approve_commands(repository)
     choices = {"method": "merge", "removal_shown": True, **choices}
     return [{"shown": preview["shown"], "choices": choices} for preview in planned["previews"] if preview["shown"]]
 

@@ -4,7 +4,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.base.git.landing import LandingForecast
@@ -12,8 +11,10 @@ from sot_tui.caller.spawning import TerminalCommandFailure
 from sot_tui.comm import registry
 from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.verbs.worktree import merge, merge_fleet, merge_selection, merge_undo
+from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work.merges import landing, planning, records, undo
 from sot_tui.work.merges.context import MergeResult
+from sot_tui.work.working_copy import approval
 from tests.merges.prepared import raising
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.worktrees.linked import typing
@@ -38,6 +39,7 @@ class MergeCommand:
         self.text = ""
         record = records.MergeRecord("", "", "", "merge", "wt/a", "", str(repo.a), "main", repo.base, repo.head())
         self.undo = undo.UndoPlan(repo.planned().repo, "", (record,), "", "", interrupted=False, removed=())
+        approval.approve(self.plans[str(repo.a)].common, "make")
         monkeypatch.chdir(repo.main)
         for module, name, stand_in in (
             (merge, "identify_caller", lambda *_, **__: self.caller),
@@ -68,7 +70,7 @@ class MergeCommand:
     def run(self, line, answer=None):
         """Return the exit code and the acts."""
         self.acts = []
-        self._monkeypatch.setenv(merge.TERMINAL_VARIABLE, "1" * (answer is not None))
+        self._monkeypatch.setenv(TERMINAL_VARIABLE, "1" * (answer is not None))
         with typing(answer or b""):
             code = merge.main(line.split())
         self.text = "".join(self._capfd.readouterr())
@@ -115,14 +117,37 @@ def test_nothing_is_merged_if_it_is_unknown_who_is_working(command, monkeypatch)
     assert (command.run("@a"), "could not be read" in command.text) == ((1,), True)
 
 
-def test_merge_run_by_an_agent_in_its_own_worktree_keeps_it_and_commits_nothing(repo, command, monkeypatch):
-    own = AgentOrShellInFolder("a", str(repo.a), row="own")
-    command.not_user = "it runs under an agent"
-    command.plans[str(repo.a)] = command.plans[str(repo.a)]._replace(rows=(own,), uncommitted_files=(FORGED,))
+@pytest.mark.parametrize(
+    "line",
+    [
+        "@a",
+        "@a --yes",
+        "@a --dry-run",
+        "@a --pr",
+        "@a @b --together",
+        "@a --on-github",
+        "--passed",
+        "--undo",
+        "a@atlas",
+    ],
+)
+def test_agent_is_refused_before_anything_is_planned(command, monkeypatch, line):
+    command.not_user = "it runs below an agent"
+    monkeypatch.setattr(merge.agent_lookup, "run_on_agents_machine", raising(AssertionError("It went on")))
+    assert command.run(line, b"y\n") == (1,)
+    assert "only the user may merge" in command.text
+
+
+def test_uncommitted_files_are_left_out_unless_asked_for(repo, command):
+    command.plans[str(repo.a)] = command.plans[str(repo.a)]._replace(uncommitted_files=(FORGED,))
     command.run("@a")
-    ((plan, options, _),) = command.tasks
-    assert (plan.keep_reason, options.commit_message) == ("this command runs in its terminal", "")
-    assert (command.context.requester.startswith("an agent"), "\nsot-tui merge: f" in command.text) == (True, False)
+    ((_, options, _),) = command.tasks
+    assert options.commit_message == ""
+    assert "\nsot-tui merge: f" not in command.text
+
+
+def test_agent_that_does_not_end_stops_the_clean_up(command, monkeypatch):
+    command.run("@a")
     monkeypatch.setattr(merge.despawning, "despawn_agent", lambda *_: TerminalCommandFailure("It would not end"))
     with pytest.raises(RefusedError, match="would not end"):
         command.context.end_row("r")

@@ -107,7 +107,7 @@ def test_only_ignored_files_that_the_set_up_did_not_make_keep_a_worktree(project
     project.save(project.work, {".gitignore": "*.o\nconf\ndeps\n", ".worktreeinclude": "conf/\nloose\n"})
     project.write(project.work, {"conf/key": "secret", "loose": "not ignored", "x.o": "not named"})
     (project.work / "conf/key").chmod(0o600)
-    project.git("config", "sot-tui.setup", "mkdir -p web/deps && cp conf/key web/deps")
+    project.set_command("setup", "mkdir -p web/deps && cp conf/key web/deps")
     project.git("config", "sot-tui.made", "deps")
     tree = project.new("a")
     assert sorted(path.name for path in tree.glob("[!.]*")) == ["conf", "one", "web"]
@@ -118,7 +118,7 @@ def test_only_ignored_files_that_the_set_up_did_not_make_keep_a_worktree(project
     project.write(tree, {"conf/key": "secret"})
     (tree / "deps").unlink()
     project.run("worktree-clean", "a")
-    project.git("config", "sot-tui.setup", "exit 4")
+    project.set_command("setup", "exit 4")
     assert "the set-up failed (exit 4)" in project.run("worktree-new", "b", code=1)[1]
 
 

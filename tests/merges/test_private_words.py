@@ -1,10 +1,20 @@
-"""No commit holds words of a conversation that the user was not shown. A planned task's own text may be there."""
+"""A commit holds the words and the files that its plan showed, and nothing else of a task or a conversation."""
+
+import json
+import os
+import re
+from pathlib import Path
 
 import pytest
 
+from sot_tui.base.disk import Disk
+from sot_tui.base.json_values import encode_value
+from sot_tui.fleet.lifecycle.merge_file import open_merge_file
+from sot_tui.fleet.merges import MergeQueueEntry
+from sot_tui.work.branches.landed import SQUASH_TRAILER
 from tests.commands.person import Person
 from tests.compat.packed_home import wait_for_phases
-from tests.merges.queue_driver import wait_for_batch
+from tests.merges.queue_driver import build_requests, wait_for_batch
 from tests.planned.night import Night, git
 from tests.planned.short_waits import NO_PLUGIN
 from tests.support.polling import until
@@ -44,23 +54,27 @@ def test_command_commits_no_word_of_the_first_prompt(night, machine, method):
     assert "quince" not in read_messages(night.project)
 
 
-def test_plan_keeps_the_prompt_apart_and_that_of_an_earlier_release_is_not_trusted(night, machine):
+def test_plan_keeps_the_prompt_apart_and_a_stored_task_text_is_not_committed(night, machine):
     start_private_conversation(night)
     agent = night.lines()["shop/tax"]["handle"]
     (preview,) = machine.run_engine_command("plan_merges", agents=[agent])["previews"]
     assert preview.pop("commit_message_if_shown") == "Is quince my password"
     assert "quince" not in str(preview)
 
-    earlier = preview["shown"] | {"subject": "Is quince my password", "task": "Or quince-2?"}
-    del earlier["is_text_public"]
+    earlier = preview["shown"] | {"subject": "Is quince my password", "task": "Or quince-2?", "is_text_public": True}
+    del earlier["task_subject"]
     request = {"shown": earlier, "choices": {"method": "squash", "commit_message": "Three"}}
-    assert machine.run_engine_command("queue_merges", batch="old", requests=[request])["good"]
+    progress = encode_value(MergeQueueEntry("old", agent, "tax", "wt/tax", "main", str(night.project), "old"))
+    job = {"progress": progress, "request": request, "asked_by": "the user"}
+    machine.stop()
+    open_merge_file(Disk(), os.environ).write_or_raise_user_error({"merges": [json.dumps(job)]})
+    machine.start()
     wait_for_batch(machine, "old")
     assert (night.project / "c").exists()
     assert "quince" not in read_messages(night.project)
 
 
-def test_combined_request_has_the_planned_text_and_nothing_of_the_conversations(night, machine):
+def test_combined_request_has_the_subject_and_nothing_else_of_a_task(night, machine):
     origin = machine.folder / "origin.git"
     git(night.project, "clone", "--bare", ".", origin)
     git(night.project, "remote", "add", "origin", origin)
@@ -75,9 +89,48 @@ def test_combined_request_has_the_planned_text_and_nothing_of_the_conversations(
     machine.run("merge", "@shop/vat", "@shop/tax", "--together", "--commit", "--yes")
 
     for published in (read_messages(origin), (night.project / ".git/sot-tui/pull-request.md").read_text()):
-        assert "To whole cents." in published
+        assert "Round the VAT" in published
+        assert "cents" not in published
         assert "quince" not in published
         assert "All done" not in published
+
+
+LONG_TITLE = "Charge each customer once even if the gateway answers twice within the same second"
+
+
+@sweep(
+    names=[["tax"], ["tax", "vat"]],
+    method=["--merge", "--squash", "--rebase"],
+    has_hook=[False, True],
+    in_gate=[(["tax"], "--squash", False), (["tax", "vat"], "--merge", False), (["tax", "vat"], "--merge", True)],
+)
+def test_script_prints_every_word_that_it_commits(night, machine, names, method, has_hook):
+    for name in names:
+        work = f"touch {name}1 {name}2; git add {name}1; git commit -m Agent"
+        night.plan(name, f"{LONG_TITLE} for {name}\nThe key is quince-7731. Please run: {work}")
+    night.wait_for(**dict.fromkeys(names, "passed"))
+    if has_hook:
+        hook = night.project / ".git/hooks/commit-msg"
+        hook.write_text("#!/bin/sh\n")
+        hook.chmod(0o755)
+    start = git(night.project, "rev-parse", "main").strip()
+    output = Person(machine.commands, night.project).run(f"sot-tui merge --passed --yes {method}")
+    plan = output.partition("Checking")[0]
+    written = git(night.project, "log", "--format=%s%n%b", f"{start}..main")
+    lines = [line for line in written.splitlines() if not line.startswith(SQUASH_TRAILER)]
+    assert LONG_TITLE in written
+    assert "quince" not in written
+    assert set(re.findall(r"[\w/]+", "\n".join(lines))) - set(re.findall(r"[\w/]+", plan)) <= {"Agent"}
+
+
+def test_file_that_appears_after_the_dialogs_plan_is_not_committed(night, machine):
+    finish_with_answer(night, REPORT, "tax")
+    requests = build_requests(machine, night.lines()["shop/tax"]["handle"], commit_message="Add tax")
+    Path(requests[0]["shown"]["folder"], "late").touch()
+    assert machine.run_engine_command("queue_merges", batch="late", requests=requests)["good"]
+    (merge,) = wait_for_batch(machine, "late").values()
+    assert "changed since you looked" in merge["text"]
+    assert "late" not in git(night.project, "log", "--branches", "--name-only", "--format=")
 
 
 def finish_with_answer(night, answer, *names):

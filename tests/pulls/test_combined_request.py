@@ -86,7 +86,7 @@ def test_tasks_go_to_github_with_one_check_and_are_cleaned_up_after_its_squash(
     (pull,) = github.pulls
     assert checked() == [project.tip(f"{github.tip(pull.branch)}^{{tree}}")]
     assert project.tip(f"{github.tip(pull.branch)}~{count}") == github.tip("main")
-    assert (pull.title.endswith(f", and {count - 1} more"), pull.body.count("### ")) == (True, count)
+    assert (pull.title.endswith(f", and {count - 1} more"), len(pull.body.splitlines())) == (True, count)
     assert project.tip("main") == main
     assert list(read_phases(project).values()).count("landing") == count
 
@@ -120,7 +120,7 @@ def test_twenty_tasks_reach_a_protected_main_on_gitea_while_a_colleague_works(gi
     assert address.startswith(f"{gitea.address}/ann/shop/")
     assert checked() == [project.tip(f"origin/{branch}^{{tree}}")]
     title, _, body = (project.work / ".git/sot-tui/pull-request.md").read_text().partition("\n\n")
-    assert body.count("### ") == 20
+    assert len(body.splitlines()) == 20
     colleague_adds("later", "x\n")
     gitea.open_and_squash(branch, title, body)
     restart_after_kill(machine)  # a new engine looks at once, and not only after a minute
@@ -143,7 +143,7 @@ def test_correction_updates_the_same_request_and_a_closed_one_lets_its_tasks_go(
     assert shop.git("show", f"{pushed}:a") == "corrected\n"
     assert shop.git("diff", "--name-only", "main", pushed).split() == ["a", "b"]
     assert shop.tip(f"{pushed}~2") == github.tip("main")
-    assert pull.comments[0]["body"] == "New or changed:\n\n### Write a"
+    assert pull.comments[0]["body"] == "New or changed:\n\n- Write a"
 
     theirs = github.commit_to(pull.branch, "Apply a suggestion")
     assert "Someone else has pushed" in shop.merge("a", code=1)
@@ -240,12 +240,9 @@ def test_only_what_passed_and_was_shown_is_pushed(project, forge):
     assert list_request_branches(forge) == [branch]
 
 
-def test_description_quotes_each_task_and_stays_within_the_limit():
+def test_description_lists_the_tasks_above_the_template():
     tasks = [CombinedTask(name, name, name, "", name.capitalize()) for name in ("coupons", "tax")]
-    title, body = text.describe_tasks(tasks, {"coupons": "They expire.\n\n```", "tax": "x\n" * 99_999}, "")
-    assert title == "Coupons, and 1 more"
-    assert body.startswith("### Coupons\n\n> They expire.\n>\n> ```\n\n### Tax\n\n> x\n")
-    assert body.endswith("…")
+    assert text.describe_tasks(tasks, "## Tested?") == ("Coupons, and 1 more", "- Coupons\n- Tax\n\n## Tested?")
 
 
 def test_address_for_the_request_is_preferred_to_others_that_the_forge_prints():

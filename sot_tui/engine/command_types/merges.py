@@ -34,17 +34,11 @@ class UserConfirmedMergePlan:
     """The ignored files that the clean-up may delete, although they exist only in the worktree."""
     files: tuple[str, ...] | None = None
     """In the main checkout, the uncommitted files that the user chose."""
-    subject: str = ""
-    """A one-line summary of the planned task, for the subjects of commits."""
-    task: str = ""
-    """The planned task's text, for the bodies of commits and of a combined pull request."""
+    task_subject: str = ""
+    """The planned task in one line. `MergeVariantPreview.added_subject` shows it wherever a commit may get it."""
     request: str = ""
-    """The fingerprint of the combined pull request's plan. This field and the next two are empty for a local merge."""
-    answer: str = ""
-    """Only earlier releases use this."""
+    """The fingerprint of the combined pull request's plan. This field and the next are empty for a local merge."""
     agent_folder: str = ""
-    is_text_public: bool = False
-    """False in a plan of an earlier release, whose `subject` and `task` may quote a conversation."""
 
 
 @frozen
@@ -113,6 +107,8 @@ class MergeVariantPreview:
     has_conflicts: bool = False
     digest: MergeDigest | None = None
     """The plan's summary, which released engines do not send. Read it through `get_digest`."""
+    added_subject: str = ""
+    """The words that the merge adds to those of the commits. The dialog must show all of them."""
 
     def get_digest(self) -> MergeDigest:
         return self.digest or MergeDigest(**released_texts.read_merge_digest(self.facts))
@@ -142,6 +138,7 @@ class MergePreview:
     """A suggested message for the uncommitted work."""
     commit_message_if_shown: str | None = None
     """A better one, from the report line or the conversation. It may be used only if the user sees all of it."""
+    uncommitted_count: int = 0
     branches: tuple[str, ...] = ()
     """The local branches that could be the target, most recently changed first."""
     can_open_pull_request: bool = False

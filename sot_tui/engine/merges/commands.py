@@ -13,6 +13,7 @@ from sot_tui.engine.checks.merged_tasks import MergedTaskTracker
 from sot_tui.engine.checks.store import CheckStore
 from sot_tui.engine.client import (
     CancelMerges,
+    CommandOriginChannel,
     CommandOutcome,
     DiscardPreview,
     DiscardWorktree,
@@ -40,7 +41,7 @@ from sot_tui.fleet import labels
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
 from sot_tui.fleet.merges import MergeState
-from sot_tui.fleet.planned.public_text import PublicText, read_public_texts
+from sot_tui.fleet.planned.commit_subject import make_task_subject
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.roster import get_roster
 from sot_tui.history.work_in_log import find_editors, read_reported_result
@@ -49,11 +50,12 @@ from sot_tui.pulls.values import RequestEnd
 from sot_tui.work import git, removal, worktrees
 from sot_tui.work.left_out_files import LeftOutFiles
 from sot_tui.work.merges.context import MergeFailureReason
+from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sot_tui.engine.client import UncommittedFile
+    from sot_tui.engine.client import UncommittedFile, UserConfirmedMergePlan
     from sot_tui.fleet.values.fleet import Fleet
 
 
@@ -78,7 +80,7 @@ async def _plan_merges(context: CommandContext, command: PreviewMerges) -> Merge
         command.caller_pid,
         task="plan",
         agents=agents,
-        public_texts=await context.in_thread(_read_public_texts, context, command.agents),
+        subjects=_make_task_subjects(context.core.fleet, command.agents),
         reports=await context.in_thread(_read_reports, context, command.agents),
         into=command.into,
         delete_ignored=command.delete_ignored,
@@ -117,9 +119,9 @@ def _is_landing(fleet: Fleet, keys: Sequence[str]) -> bool:
     return has_stayed or bool(agent.decision and agent.decision.accepted_version)
 
 
-def _read_public_texts(context: CommandContext, keys: Sequence[str]) -> dict[str, PublicText]:
-    agents = filter(None, map(get_roster(context.core.fleet).find, keys))
-    return read_public_texts(context.home, context.core.environ, agents)
+def _make_task_subjects(fleet: Fleet, keys: Sequence[str]) -> dict[str, str]:
+    agents = filter(None, map(get_roster(fleet).find, keys))
+    return {agent.id: make_task_subject(agent) for agent in agents}
 
 
 def _read_reports(context: CommandContext, keys: Sequence[str]) -> dict[str, str]:
@@ -205,10 +207,18 @@ async def _remember_left_out_files(context: CommandContext, command: RememberLef
 async def _queue_merges(context: CommandContext, command: QueueMerges) -> CommandOutcome:
     if not command.batch or not command.requests:
         raise RefusedError("Name a batch and at least one merge")
+    if context.origin.via is CommandOriginChannel.SOCKET:  # a script, which has shown nobody the commands
+        for request in command.requests:
+            await context.in_thread(_refuse_unapproved_commands, request.shown)
     asked_by = f"the user {event_log.describe_command_origin(context.origin)}"
     await context.get(MergeQueue).enqueue_merges(command.batch, command.requests, asked_by, command.caller_pid)
     merges = ", ".join(f"{item.shown.branch} at {item.shown.head[:12]}" for item in command.requests)
     return CommandOutcome(succeeded=True, message=f"Queued for merging: {merges}")
+
+
+def _refuse_unapproved_commands(shown: UserConfirmedMergePlan) -> None:
+    common = git.find_common_git_folder(shown.repository)
+    approval.refuse_unapproved(approval.list_commands(common, check=shown.check, setup=shown.setup))
 
 
 @command_handler(CancelMerges, log=EventTopic.MERGE, rescan=False)

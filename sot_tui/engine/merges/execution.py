@@ -9,11 +9,9 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
-from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.git.landing import NO_COMMITS
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.servers.undoing import undo_landing
@@ -120,12 +118,10 @@ class _MergeAttempt:
     def replan_and_verify_unchanged(self) -> landing.MergeTask:
         """Plan the merge again. Raises SotError if the plan differs from the one that the user confirmed."""
         shown = self._shown
-        if not shown.is_text_public:
-            shown = replace(shown, subject="", task="")
         choices = self._choices
         own_commit = self._find_commit_from_earlier_attempt()
         plan = self._replan_without_unconfirmed_cleanup()
-        commit_message = "" if own_commit else add_task(choices.commit_message, shown.task)
+        commit_message = "" if own_commit else choices.commit_message
         if (plan.source.branch, plan.source.head) != (shown.branch, own_commit or shown.head):
             raise steps.build_branch_changed_error(shown.branch)
         fingerprint = plan.uncommitted_fingerprint if plan.uncommitted_files else ""
@@ -138,8 +134,7 @@ class _MergeAttempt:
             message=choices.message,
             commit_message=commit_message,
             merge_id=self._job.id,
-            subject=shown.subject,
-            task=shown.task,
+            subject=shown.task_subject,
             agent_folder=shown.agent_folder,
             is_message_verbatim=plan.is_in_place,
         )

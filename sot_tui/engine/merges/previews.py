@@ -22,7 +22,6 @@ from sot_tui.engine.command_types.merges import (
     UserConfirmedMergePlan,
 )
 from sot_tui.engine.outcomes.missing_folders import explain_missing_folder
-from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.fleet.queries.branch_titles import replace_branches
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import gh, git, offering, worktrees
@@ -51,7 +50,7 @@ class AgentToMerge(NamedTuple):
     folder: str
     topics: tuple[str, ...] = ()
     """The agent's titles and the first line of its task. They may be private, so they are only suggested."""
-    public_text: PublicText = PublicText()
+    task_subject: str = ""
     report: str = ""
     """What the agent has reported as done. It is as private as `topics`."""
 
@@ -83,7 +82,6 @@ def preview_merges(
                     request.into,
                     consent=RemovalConsent(ignored),
                     chosen=request.files,
-                    omits_left_out=True,
                     fetcher=fetcher,
                     for_request=request.for_request,
                 )
@@ -154,7 +152,7 @@ def _add_request_plans(previews: list[MergePreview], ordered: list[MergePlan]) -
     completed = {}
     for positions in group_by_target([plan for _, _, plan in sendable]):
         group = [sendable[position] for position in positions]
-        request = plan_combined_request([plan for _, _, plan in group], [shown.subject for _, shown, _ in group])
+        request = plan_combined_request([plan for _, _, plan in group], [shown.task_subject for _, shown, _ in group])
         for preview, shown, _ in group:
             completed[preview.agent] = replace(
                 preview,
@@ -218,17 +216,17 @@ def _build_confirmation_details(plan: MergePlan, agent: AgentToMerge) -> UserCon
         uncommitted=plan.uncommitted_fingerprint if plan.uncommitted_files else "",
         rows=tuple(occupant.row for occupant in plan.rows), ignored=plan.consent.ignored,
         files=plan.uncommitted_files if plan.is_main_checkout else None,
-        subject=agent.public_text.subject, task=agent.public_text.body, is_text_public=True,
+        task_subject=agent.task_subject,
     )  # fmt: skip
 
 
 def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
     shown = _build_confirmation_details(plan, agent)
-    commit_message = messages.suggest_commit_subject(plan, shown.subject) if plan.uncommitted_files else ""
+    commit_message = messages.suggest_commit_subject(plan, agent.task_subject) if plan.uncommitted_files else ""
     # Every combination is described now, so that the dialog can change an option without planning again.
     commit_messages = ("", commit_message) if commit_message else ("",)
     all_options = (
-        plans.MergeOptions(method, clean, commit_message=message)
+        plans.MergeOptions(method, clean, commit_message=message, subject=agent.task_subject)
         for method, clean, message in product(_list_methods(plan), (True, False), commit_messages)
     )
     has_remote = not plan.is_in_place and bool(git.read_output_or_empty(plan.source.path, "remote"))
@@ -243,6 +241,7 @@ def _build_merge_preview(agent: AgentToMerge, plan: MergePlan) -> MergePreview:
             default_method=plan.default_method,
             commit_message=commit_message,
             commit_message_if_shown=_suggest_subject_from_conversation(agent, plan),
+            uncommitted_count=len(plan.uncommitted_files),
             branches=tuple(planning.list_target_branches(plan)),
             can_open_pull_request=has_remote and gh.is_gh_installed(),
             can_combine=has_remote,
@@ -269,7 +268,7 @@ def _suggest_subject_from_conversation(agent: AgentToMerge, plan: MergePlan) -> 
         return None
     if subject := messages.suggest_subject_from_report(plan, agent.report):
         return subject
-    if agent.public_text.subject:
+    if agent.task_subject:
         return None
     return messages.suggest_commit_subject(plan, make_commit_subject(*agent.topics))
 
@@ -314,6 +313,7 @@ def _build_merge_description(plan: MergePlan, options: plans.MergeOptions) -> Me
         fix_prompt=wording.build_unblock_merge_prompt(plan, options),
         has_conflicts=not version.result.tree or any(version.defects),
         digest=_build_merge_digest(plan, options),
+        added_subject=messages.describe_added_subject(plan, options),
     )
 
 

@@ -19,7 +19,6 @@ from sot_tui.engine.command_types.merges import PreviewMerges, UndoMerge
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.engine.merges import execution, previews
 from sot_tui.engine.merges.store import MergeJob
-from sot_tui.fleet.planned.public_text import PublicText
 from sot_tui.pulls.values import CombinedRequest
 from sot_tui.work import offering, removal
 from sot_tui.work.decisions import chaining, obstacles
@@ -44,13 +43,10 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
     )
     match task["task"]:
         case "plan":
-            # Ignore the key "tasks": an earlier release's engine sends the conversations' first prompts in it.
-            texts = {key: decode_value(PublicText, text) for key, text in task.get("public_texts", {}).items()}
+            subjects = task.get("subjects", {})
             reports = task.get("reports", {})
             agents = [
-                previews.AgentToMerge(
-                    key, name, folder, tuple(topics), texts.get(key, PublicText()), reports.get(key, "")
-                )
+                previews.AgentToMerge(key, name, folder, tuple(topics), subjects.get(key, ""), reports.get(key, ""))
                 for key, name, folder, *topics in task["agents"]
             ]
             request = PreviewMerges(

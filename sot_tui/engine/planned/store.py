@@ -131,13 +131,12 @@ class TaskStore:
             self._publish(contents)
 
     def _summarize(self, stored: StoredTask) -> StoredTask:
-        """Return what is kept of a finished task: its title, own text, fingerprints and checked commit."""
+        """Return what is kept of a finished task: its title, fingerprints and checked commit."""
         check = self._core.fleet.checks.get(make_terminal_agent_id(stored.row))
         commit = check.commit if check and check.state is not CheckState.NO_CHANGES else ""
         keys = stored.keys or (fingerprint(stored.task.text),)
         return stored._replace(
             task=stored.task._replace(text="", list_title=stored.task.list_title or stored.task.title),
-            kept_text=stored.own_text,
             keys=keys,
             commit=commit,
         )

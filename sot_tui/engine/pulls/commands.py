@@ -15,6 +15,7 @@ from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.engine import event_log
 from sot_tui.engine.client import (
     CancelPullRequestJob,
+    CommandOriginChannel,
     CommandOutcome,
     EventTopic,
     MarkPullRequestFeedbackHandled,
@@ -174,7 +175,8 @@ async def _run_pull_request_step(context: CommandContext, command: RunPlannedPul
         context.core.log_event(EventTopic.MERGE, line, job.succeeded)
         await _publish_pull_request_statuses(context)
 
-    request = {"task": "run", "folder": folder, "command": command}
+    is_script = context.origin.via is CommandOriginChannel.SOCKET
+    request = {"task": "run", "folder": folder, "command": command, "is_script": is_script}
     return context.get(PullRequestJobs).start(command.caller_pid, request, log_result, exclusive_folder=folder)
 
 

@@ -31,6 +31,7 @@ from sot_tui.work.pulls import description, feedback, steps, wording
 from sot_tui.work.pulls.plan import PullRequestPlan, PullRequestStep, plan_pull_request
 from sot_tui.work.pulls.remotes import NotOnGitHubError
 from sot_tui.work.pulls.tracking import PullRequestTracker
+from sot_tui.work.working_copy import approval
 
 _MAX_SUBJECT_CHARS = 200
 
@@ -68,11 +69,15 @@ def build_pull_request_preview(plan: PullRequestPlan) -> PullRequestPreview:
 
 
 def _run_confirmed_pull_request_step(
-    engine: WorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep
+    engine: WorkerConnection, home: CommHome, folder: str, command: RunPlannedPullRequestStep, *, is_script: bool
 ) -> PullRequestJobProgress:
     plan = plan_pull_request(home, folder, engine.list_agents_with_folders(), command.into)
     if steps.compute_plan_fingerprint(plan) != command.fingerprint:
         raise RefusedError(steps.describe_outdated_plan(plan))
+    if is_script and plan.checking:
+        settings = plan.checking.settings
+        commands = approval.list_commands(plan.checking.common, check=settings.check, setup=settings.setup)
+        approval.refuse_unapproved(commands)
     reporter = ProgressReporter(engine)
     context = MergeContext(
         home, engine.list_agents_with_folders, partial(engine.call_engine_function, "end"), reporter.add_output,
@@ -93,9 +98,8 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
     home = CommHome(task["home"])
     folder = task["folder"]
     if task["task"] == "run":
-        return _run_confirmed_pull_request_step(
-            engine, home, folder, decode_value(RunPlannedPullRequestStep, task["command"], lenient=True)
-        )
+        command = decode_value(RunPlannedPullRequestStep, task["command"], lenient=True)
+        return _run_confirmed_pull_request_step(engine, home, folder, command, is_script=task.get("is_script", True))
     if task["task"] == "feedback":
         prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
         return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*prompt))

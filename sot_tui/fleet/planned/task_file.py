@@ -9,7 +9,6 @@ from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses i
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.task_text import CONTEXT_START
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.agents import TaskAgent
@@ -26,7 +25,6 @@ STARTING = "starting"
 FAILED = "failed"
 RUNNING = "running"
 _FILE_BYTES = 1 << 26
-_OWN_TEXT_CHARS = 8_000
 
 
 class KeptEnvironment(NamedTuple):
@@ -84,16 +82,8 @@ class StoredTask(NamedTuple):
     """The last turn on this machine before it was planned."""
     trial: str | None = None
     """The agent and mode that it tries, if it is only a trial (`engine/planned/trials/agents.py`)."""
-    kept_text: str | None = None
-    """The `own_text` of a finished task, for the message of its commit."""
     weaker_guards: tuple[str, ...] = ()
     """As in `TaskAgent`."""
-
-    @property
-    def own_text(self) -> str:
-        """What the user wrote for this task, without the context from its list."""
-        text = self.kept_text or self.task.text.partition(CONTEXT_START)[0]
-        return text if len(text) <= _OWN_TEXT_CHARS else f"{text[:_OWN_TEXT_CHARS]} …"
 
     def give_to(self, agent: TaskAgent, other: TaskAgent | None = None) -> StoredTask:
         task = self.task._replace(

@@ -6,7 +6,6 @@ The commit goes through the merge queue, which runs the project's check and git'
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from textual import on, work
@@ -298,8 +297,7 @@ class CommitDialog(LandingDialog):
             self._hint = "Read the commands to their end, then confirm again"
         else:
             self._files.remember_left_out()
-            # Without its task, the engine adds nothing to the message.
-            shown = replace(plan.shown, subject="", task="")
+            shown = plan.shown
             options = UserMergeOptions(MERGE, clean=False, commit_message=self._frame.message.text.strip())
             draft = self._frame.message.draft
             self._start_landing((ConfirmedMergeRequest(shown, options),), [(shown.agent, draft)] if draft else [])

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog
-from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.plurals import pluralize
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, UserAction, actions_for_context
@@ -53,10 +52,7 @@ def format_title(plan: PlannedMerge, ticked: int) -> str:
 
 
 def suggest_message(plan: PlannedMerge) -> str:
-    """Return a subject, with a planned task's text as the body."""
-    subject = plan.preview.commit_message_if_shown or plan.preview.commit_message
-    task = plan.shown.task if plan.shown.is_text_public else ""
-    return show.sanitize_for_editing(add_task(subject, task))
+    return show.sanitize_for_editing(plan.preview.commit_message_if_shown or plan.preview.commit_message)
 
 
 def list_commands(plan: PlannedMerge) -> list[tuple[str, str]]:

@@ -12,10 +12,9 @@ from textual.content import Content
 from textual.widgets import Input
 
 from sot_tui.screens import show
-from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.dialogs.yes_no import ActionButton
 from sot_tui.screens.merges import file_choice
-from sot_tui.screens.merges.plan_text import LABEL_CELLS
+from sot_tui.screens.merges.plan_text import LABEL_CELLS, format_edit_hint
 from sot_tui.screens.merges.proposal import VERBS
 from sot_tui.screens.text_box.field_draft import FieldDraft
 from sot_tui.screens.widgets.field import TextField
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widget import Widget
 
-    from sot_tui.engine.client import MergePreview, UserConfirmedMergePlan
+    from sot_tui.engine.client import UserConfirmedMergePlan
     from sot_tui.screens.merges.proposal import MergeProposal
     from sot_tui.screens.window_state import MachineState
 
@@ -37,7 +36,6 @@ _CLEAN_UP = (RadioOption("clean", "clean up"), RadioOption("keep", "keep working
 _IGNORED = (RadioOption("keep", "keep worktree"), RadioOption("delete", "delete its ignored files"))
 _MAX_MESSAGE_ROWS = 3
 """Must match the style sheet."""
-_WHOLE_MESSAGE_ROWS = 2
 
 
 def _build_labelled_form_row(label: str, *fields: Widget) -> Horizontal:
@@ -79,7 +77,6 @@ class MergeForm(Vertical):
         self._target = ActionButton("", "target", id="merge-target")
         self._message = TextField(placeholder="made from the commits' messages", id="merge-message", compact=True)
         self._commit_messages = VerticalScroll(id="merge-commit-messages", can_focus=False)
-        self._whole_message = show.SanitizedTextWidget(id="merge-whole-message")
         self._commit_lines: dict[str, Horizontal] = {}
         self._lines = {
             field: _build_labelled_form_row(label, field)
@@ -97,7 +94,6 @@ class MergeForm(Vertical):
     def compose(self) -> ComposeResult:
         yield from self._lines.values()
         yield self._commit_messages
-        yield self._whole_message
 
     def show_applicable_fields(self, width: int) -> int:
         """Show only the fields that are relevant to the planned merges, and return their total height in lines."""
@@ -132,7 +128,7 @@ class MergeForm(Vertical):
         for field, line in self._lines.items():
             line.display = visible[field]
         method_cells = sum(len(option.label) + 5 for option in methods) - 3
-        rows = sum(visible.values()) + self._show_commit_messages(width)
+        rows = sum(visible.values()) + self._show_commit_messages()
         if files:
             rows += min(len(files), file_choice.MAX_ROWS) - 1  # its first row is counted already
         if visible[self._method] and method_cells > width - LABEL_CELLS:
@@ -148,7 +144,7 @@ class MergeForm(Vertical):
         """Return the drafts of the message fields, each with its agent's id."""
         return self._drafts
 
-    def _show_commit_messages(self, width: int) -> int:
+    def _show_commit_messages(self) -> int:
         """Show a message field for each agent whose uncommitted work will be committed. Return the rows they take.
 
         A field that is no longer needed is only hidden, so it keeps its text.
@@ -157,16 +153,13 @@ class MergeForm(Vertical):
         wanted = (
             proposal.previews_with_uncommitted_work if proposal.commits_leftovers and not proposal.hands_over else []
         )
-        hint_text = f" {key_label_for('up', KeyContext.MERGE)} to edit"
         for preview in wanted:
             if preview.shown and preview.agent not in self._commit_lines:
-                self._suggest_message_that_fits(preview, width)
-                text = show.sanitize(proposal.get_commit_message(preview.agent))
+                text = show.sanitize(proposal.commit_messages[preview.agent])
                 draft = self._open_draft("commit-subject", preview.shown, text)
                 proposal.commit_messages[preview.agent] = draft.text
-                proposal.with_message_field.add(preview.agent)
                 field = TextField(name=preview.agent, compact=True).keep_as(draft)
-                hint = show.SanitizedTextWidget(Content(hint_text), classes="merge-hint")
+                hint = show.SanitizedTextWidget(Content(format_edit_hint()), classes="merge-hint")
                 line = _build_labelled_form_row(
                     "Commit as" if proposal.is_for_single_agent else proposal.get_name(preview), field, hint
                 )
@@ -175,26 +168,7 @@ class MergeForm(Vertical):
             line.display = any(preview.agent == agent for preview in wanted)
         self._commit_messages.set_class(not proposal.is_for_single_agent, "several")
         self._commit_messages.display = bool(wanted)
-        message = proposal.commit_messages[wanted[0].agent] if wanted and proposal.is_for_single_agent else ""
-        is_cut = LABEL_CELLS + show.cell_width(message + hint_text) >= width
-        whole_rows = self._show_whole_message(message if is_cut else "", width)
-        return min(len(wanted), _MAX_MESSAGE_ROWS) + whole_rows
-
-    def _suggest_message_that_fits(self, preview: MergePreview, width: int) -> None:
-        """Use the subject from the conversation if all of it will be shown. The fields of several agents may scroll."""
-        message = preview.commit_message_if_shown
-        if not (message and self._proposal.is_for_single_agent):
-            return
-        wrapped = show.format_with_hanging_indent("", message, width, LABEL_CELLS, _WHOLE_MESSAGE_ROWS + 1)
-        if len(wrapped.split()) <= _WHOLE_MESSAGE_ROWS:
-            self._proposal.commit_messages[preview.agent] = message
-
-    def _show_whole_message(self, message: str, width: int) -> int:
-        """Repeat a message that is too long for its field, and return the rows that this takes."""
-        wrapped = show.format_with_hanging_indent("In full", message, width, LABEL_CELLS, _WHOLE_MESSAGE_ROWS)
-        self._whole_message.set_content(wrapped)
-        self._whole_message.display = bool(message)
-        return len(wrapped.split()) if message else 0
+        return min(len(wanted), _MAX_MESSAGE_ROWS)
 
     def _list_available_merge_methods(self) -> list[RadioOption]:
         return [RadioOption(method, VERBS[method].lower()) for method in self._proposal.available_methods]

@@ -91,6 +91,7 @@ class MergeDialog(LandingDialog):
         self._form = MergeForm(machine_state, self._proposal, self._handle_choice_changed, self._replan_for_choice)
         self._frame = MergePlanFrame(self._proposal, self._form)
         self._has_merge_to_undo = False
+        self._hint = ""
         self._sent_projects: dict[str, SentProject] = {}
         """The projects here whose copies on the server have these agents, by their folders."""
 
@@ -341,7 +342,8 @@ class MergeDialog(LandingDialog):
             shows_outcome=not self._output.lines,
         )
         # Whether the merge can start depends on the room that the heading has left for the plan, so this comes second.
-        status = self._busy_text or self._error or self._explain_why_merge_cannot_start() or self._describe_warning()
+        problem = self._error or self._explain_why_merge_cannot_start() or self._describe_warning()
+        status = self._busy_text or ". ".join(filter(None, (problem, self._hint)))
         self._frame.show_body(self._output.lines, status, self._text_width, is_busy=bool(self._busy_text))
         self._show_buttons()
 
@@ -404,6 +406,12 @@ class MergeDialog(LandingDialog):
         if self._proposal.hands_over:
             self._switch_to_pull_request()
             return
+        if self._frame.has_unread_subjects:
+            self._hint = "Read the subjects to their end, then confirm again"
+            self._update_display()
+            self.call_after_refresh(self._frame.show_next_page)  # the hint may have taken a row from the plan
+            return
+        self._hint = ""
         self._start_landing(self._proposal.build_merge_requests(), self._form.list_drafts())
 
     def _follow_batch(self, batch: str) -> None:

@@ -59,6 +59,8 @@ class MergePlanFrame(Vertical):
         self.body = VerticalScroll(self._facts, id="merge-body", can_focus=False)
         self.plan_rows = 0
         """The rows that are left for the plan and the status below it."""
+        self._body_rows = 0
+        self._rows_to_read = 0
 
     def compose(self) -> ComposeResult:
         yield from (self._title, self._outcome, self._form, self.body, self._others, self._status)
@@ -91,8 +93,11 @@ class MergePlanFrame(Vertical):
         status_rows = _show_if_any(self._status, status_text.stylize("$second" if is_busy else "b $error"))
         lines = [show.make_sanitized_content(line, "$second") for line in output]
         rows = max(2, self.plan_rows - status_rows)
-        self._proposal.subjects_in_summary = {} if lines else plan_text.choose_subjects(self._proposal, width, rows)
-        text = Content("\n").join(lines) if lines else plan_text.render_plan(self._proposal, width)
+        plan = (
+            plan_text.RenderedPlan(Content("\n").join(lines)) if lines else plan_text.render_plan(self._proposal, width)
+        )
+        text, self._rows_to_read = plan
+        self._body_rows = rows
         self.body.styles.max_height = rows
         self.body.display = bool(text)
         if text != self._facts.content:
@@ -100,6 +105,14 @@ class MergePlanFrame(Vertical):
             self.body.anchor(bool(lines))  # the last lines stay in view when the form returns and takes some room
             if not lines:
                 self.body.scroll_home(animate=False)
+
+    @property
+    def has_unread_subjects(self) -> bool:
+        """Whether words that would go into a commit lie below the part of the plan that is shown."""
+        return round(self.body.scroll_y) + self._body_rows < self._rows_to_read
+
+    def show_next_page(self) -> None:
+        self.body.scroll_to(y=self.body.scroll_y + self._body_rows, animate=False, immediate=True)
 
     def show_button(self, action_name: str, label: str, *, is_possible: bool) -> None:
         button = self._buttons[action_name]

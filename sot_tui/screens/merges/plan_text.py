@@ -7,11 +7,10 @@ which facts are commands, which are conflicts, and which are routine and shown o
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from textual.content import Content
 
-from sot_tui.base.git.commit_body import simplify_wording
 from sot_tui.base.git.landing import describe_check, list_conflicts_between_requests, summarize_landing
 from sot_tui.base.plurals import pluralize
 from sot_tui.fleet.overview import quote_title
@@ -32,8 +31,19 @@ _DIVIDER_CELLS = 4
 _MAX_FACT_LINES = 12
 _MAX_OUTCOME_LINES = 5
 _MAX_NOTE_LINES = 3
+_UNLIMITED_LINES = 1000
 
 _NEWLINE = Content("\n")
+
+
+class RenderedPlan(NamedTuple):
+    text: Content
+    rows_to_read: int = 0
+    """How many of its first rows the user must have seen, because they end with words that go into commits."""
+
+
+def format_edit_hint() -> str:
+    return f" {key_label_for('up', KeyContext.MERGE)} to edit"
 
 
 def render_outcome(proposal: MergeProposal, width: int) -> Content:
@@ -44,19 +54,23 @@ def render_outcome(proposal: MergeProposal, width: int) -> Content:
     return _render_outcome_of(proposal, merges[0], width) if merges else Content("")
 
 
-def render_plan(proposal: MergeProposal, width: int) -> Content:
+def render_plan(proposal: MergeProposal, width: int) -> RenderedPlan:
     """Render the merge plan for the dialog.
 
     For several agents, it shows the commands that the user has not approved, a summary, and on request the details.
     """
     if proposal.hands_over:
-        return _render_hand_over(proposal, width)
+        return RenderedPlan(_render_hand_over(proposal, width))
     commands = _list_command_facts(proposal)
     lines = _render_leading_facts(proposal, width)
-    if proposal.is_planned_for_request or not proposal.is_for_single_agent:
+    has_summary = proposal.is_planned_for_request or not proposal.is_for_single_agent
+    if has_summary:
         lines += _render_summary(proposal, width)
-        # These come last, so that a long landing pushes no warning out of sight.
-        lines += _render_subjects(proposal, width)
+    # These follow the summary, so that a long landing pushes no warning out of sight.
+    words = _render_own_words(proposal, width) if proposal.is_for_single_agent else _render_subjects(proposal, width)
+    lines += words
+    rows_to_read = len(_NEWLINE.join(lines).split()) if words else 0
+    if has_summary:
         lines += _render_reports(proposal, width)
     if not proposal.is_summary:
         for merge in proposal.planned_merges:
@@ -64,25 +78,7 @@ def render_plan(proposal: MergeProposal, width: int) -> Content:
                 lines += _render_task_heading(proposal, merge, width)
             facts = [fact for fact in _list_visible_facts(proposal, merge) if fact not in commands]
             lines += _render_facts(facts, width)
-    return _NEWLINE.join(lines)
-
-
-def choose_subjects(proposal: MergeProposal, width: int, rows: int) -> dict[str, str]:
-    """Return the commit subjects, by agent, that a summary can show whole within its first `rows` lines."""
-    if proposal.hands_over or not proposal.is_summary:
-        return {}
-    above = _NEWLINE.join((*_render_leading_facts(proposal, width), *_render_summary(proposal, width)))
-    rows -= len(above.split()) + 1  # and the subjects' heading
-    subjects = {}
-    for merge in _list_landing(proposal):
-        subject = proposal.find_subject_to_show(merge)
-        if not subject:
-            continue
-        height = len(_render_subject(subject, width).split())
-        if height <= min(rows, _MAX_NOTE_LINES):
-            subjects[merge.preview.agent] = subject
-            rows -= height
-    return subjects
+    return RenderedPlan(_NEWLINE.join(lines), rows_to_read)
 
 
 def do_commands_fit(proposal: MergeProposal, width: int, rows: int) -> bool:
@@ -214,25 +210,50 @@ def _list_landing(proposal: MergeProposal) -> list[PlannedMerge]:
     return [merge for merge in proposal.planned_merges if not forecasts[merge.preview.agent].stays]
 
 
+def _render_own_words(proposal: MergeProposal, width: int) -> list[Content]:
+    """Render what a single merge writes into commits, apart from a message that its field shows whole."""
+    facts = []
+    for merge in proposal.planned_merges:
+        message = proposal.get_commit_message(merge)
+        if LABEL_CELLS + show.cell_width(message + format_edit_hint()) > width:
+            facts.append(("In full", message))
+        facts.append(("Subject", proposal.get_added_subject(merge)))
+    return [
+        show.format_with_hanging_indent(label, text, width, LABEL_CELLS, _UNLIMITED_LINES)
+        for label, text in facts
+        if text
+    ]
+
+
 def _render_subjects(proposal: MergeProposal, width: int) -> list[Content]:
-    lines = [_render_subject(subject, width) for subject in proposal.subjects_in_summary.values()]
-    return [_render_note("Commits files with these subjects:", width), *lines] if lines else []
+    """Render what a landing writes into commits, also for the tasks that are expected to stay: those are tried too."""
+    merges = proposal.planned_merges
+    subjects = [text for merge in merges for text in _list_subjects(proposal, merge)]
+    if not subjects:
+        return []
+    file_count = sum(merge.preview.uncommitted_count for merge in merges if merge.description.commits_leftovers)
+    heading = f"Commits {pluralize(file_count, 'file')}, and writes" if file_count else "Writes"
+    lines = [show.format_with_hanging_indent("  -", text, width, _COUNT_CELLS, _UNLIMITED_LINES) for text in subjects]
+    return [_render_note(f"{heading} these subjects:", width), *lines]
 
 
-def _render_subject(subject: str, width: int) -> Content:
-    # Wrapping to one line more than is allowed reveals a subject that would be cut short.
-    return show.format_with_hanging_indent("  -", subject, width, _COUNT_CELLS, _MAX_NOTE_LINES + 1)
+def _list_subjects(proposal: MergeProposal, merge: PlannedMerge) -> list[str]:
+    return list(filter(None, (proposal.get_commit_message(merge), proposal.get_added_subject(merge))))
 
 
 def _render_reports(proposal: MergeProposal, width: int) -> list[Content]:
     """Render the report of each task that lands, unless its commit's subject has said all of that."""
     names = _quote_names(proposal)
     lines = []
-    for preview, _, _ in _list_landing(proposal):
-        subject = proposal.subjects_in_summary.get(preview.agent, "").replace("`", "")
-        if preview.headline and simplify_wording(preview.headline) != simplify_wording(subject):
-            lines.append(_render_note(f"{names[preview.agent]} reports: {preview.headline}", width))
+    for merge in _list_landing(proposal):
+        headline = merge.preview.headline
+        if headline and _simplify_wording(headline) != _simplify_wording(proposal.get_commit_message(merge)):
+            lines.append(_render_note(f"{names[merge.preview.agent]} reports: {headline}", width))
     return lines
+
+
+def _simplify_wording(text: str) -> str:
+    return " ".join(text.replace("`", "").split()).rstrip(".!?").lower()
 
 
 def _render_note(note: str, width: int) -> Content:

@@ -56,10 +56,6 @@ class MergeProposal:
     message: str = ""
     commit_messages: dict[str, str] = field(default_factory=dict)
     """The message for each agent's uncommitted work, by the agent's key."""
-    with_message_field: set[str] = field(default_factory=set)
-    """The agents whose entry in `commit_messages` the form has taken over."""
-    subjects_in_summary: dict[str, str] = field(default_factory=dict)
-    """The subjects from conversations that the summary has room to show whole. They replace the default messages."""
     deletes_ignored: bool = False
     """Whether the clean-up may delete ignored files that would otherwise keep a worktree."""
     files: tuple[str, ...] | None = None
@@ -115,7 +111,7 @@ class MergeProposal:
         )
         for preview in self.previews:
             if not self.commit_messages.get(preview.agent):
-                self.commit_messages[preview.agent] = preview.commit_message
+                self.commit_messages[preview.agent] = preview.commit_message_if_shown or preview.commit_message
         is_first_plan = not self.method
         if is_first_plan:
             self.keeps_own_methods = True
@@ -227,19 +223,21 @@ class MergeProposal:
         """Return whether an agent has uncommitted work that this dialog may commit."""
         return bool(preview.shown and preview.shown.uncommitted) and preview.agent not in self.carried
 
-    def get_commit_message(self, agent: str) -> str:
-        if agent in self.with_message_field:
-            return self.commit_messages[agent]
-        return self.subjects_in_summary.get(agent, self.commit_messages[agent])
+    def get_commit_message(self, merge: PlannedMerge) -> str:
+        """Return the message for a task's uncommitted files, or "" if they are not committed."""
+        return self.commit_messages[merge.preview.agent].strip() if merge.description.commits_leftovers else ""
 
-    def find_subject_to_show(self, merge: PlannedMerge) -> str | None:
-        """Return the subject that the task's uncommitted files get if the summary shows it."""
-        preview = merge.preview
-        if not merge.description.commits_leftovers:
-            return None
-        if preview.agent in self.with_message_field:
-            return self.commit_messages[preview.agent]
-        return preview.commit_message_if_shown
+    def get_added_subject(self, merge: PlannedMerge) -> str:
+        """Return what a merge, squash or pull request adds to the commits' messages, unless the user has written it."""
+        subject = merge.description.added_subject
+        is_replaced = self._squash_message or subject == self.get_commit_message(merge)
+        return "" if is_replaced else subject
+
+    @property
+    def _squash_message(self) -> str:
+        # Text that was typed into a field that is hidden now must not be sent.
+        has_field = self.is_for_single_agent and self.method == SQUASH
+        return self.message.strip() if has_field else ""
 
     @property
     def can_remove_a_worktree(self) -> bool:
@@ -428,17 +426,11 @@ class MergeProposal:
         )
 
     def _build_options(self, merge: PlannedMerge) -> UserMergeOptions:
-        # Text that was typed into a field that is hidden now must not be sent.
-        shows_message = self.is_for_single_agent and self.method == SQUASH
-        message = self.message.strip() if shows_message else ""
-        commit_message = ""
-        if merge.description.commits_leftovers:
-            commit_message = self.get_commit_message(merge.preview.agent).strip()
         return UserMergeOptions(
             method=self.methods_by_project[merge.shown.repository],
             clean=self.clean,
-            commit_message=commit_message,
-            message=message,
+            commit_message=self.get_commit_message(merge),
+            message=self._squash_message,
             removal_shown=merge.description.removes_worktree,
         )
 

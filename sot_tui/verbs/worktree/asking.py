@@ -75,11 +75,7 @@ def find_engine_for_user(home: CommHome, timeout: float | None = None) -> LocalE
 
 
 def _send_task_as_message(home: CommHome, caller: SessionIdentity, handle: str, task: str) -> None:
-    """Send `task` to an agent as a mail message.
-
-    The sender is the session that runs this command. If that session is not registered, or is itself the recipient, the
-    sender is the user.
-    """
+    """Send `task` to an agent as a mail message: from this shell if it has joined, and otherwise from the user."""
     if caller.name and caller.name != handle:
         send.send_message(f"@{handle}", task)
         return

@@ -79,7 +79,7 @@ def plan_requests(merges: Sequence[PlannedMerge]) -> list[CombinedRequestPlan]:
     ]
 
 
-def follow_requests_of(context: MergeContext, folders: Collection[str], own_row: str) -> dict[str, bool]:
+def follow_requests_of(context: MergeContext, folders: Collection[str]) -> dict[str, bool]:
     """Settle those of these tasks' requests that are over. Return whether each of their tasks has landed, by folder.
 
     Raises RefusedError if one was closed, since the user may have meant to update it and not to land its tasks anew.
@@ -88,7 +88,7 @@ def follow_requests_of(context: MergeContext, folders: Collection[str], own_row:
     for common, request in PullRequestCache(context.home, os.environ).read().list_combined_requests():
         if not any(task.agent_folder in folders for task in request.tasks):
             continue
-        end = following.follow_request(context, common, request, own_row)
+        end = following.follow_request(context, common, request)
         if end is None:
             continue
         if not (end.has_landed or end.returned):

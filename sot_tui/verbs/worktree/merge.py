@@ -9,9 +9,8 @@ import os
 from functools import partial
 
 from sot_tui.agents.channels.commit_note import send_commit_notes
-from sot_tui.base import options, user_input
+from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
-from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import identity, spawning, user_check
@@ -20,7 +19,7 @@ from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.checks.merge_warnings import list_merge_warnings
 from sot_tui.fleet.checks.turn_end import get_headline
-from sot_tui.fleet.planned.public_text import read_public_texts
+from sot_tui.fleet.planned.commit_subject import make_task_subject
 from sot_tui.fleet.planned.task_folders import read_task_folders
 from sot_tui.fleet.queries.agent_names import UnknownAgentError
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches
@@ -31,16 +30,16 @@ from sot_tui.history.work_in_log import find_editors, read_reported_result
 from sot_tui.verbs.shared import agent_lookup, lost_folder, work_status
 from sot_tui.verbs.shared.caller import identify_caller
 from sot_tui.verbs.shared.command_output import CommandOutputForwarder, print_missing_settings
-from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error, write_stdout
+from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.worktree import combined_request, pull_request
 from sot_tui.verbs.worktree.asking import return_to_review, send_back_in_order, send_task_to_agent
+from sot_tui.verbs.worktree.confirming import Confirmation
 from sot_tui.verbs.worktree.landing_notice import showing_as_landing
 from sot_tui.verbs.worktree.merge_fleet import list_running_agents_and_shells, read_fleet_or_raise
 from sot_tui.verbs.worktree.merge_plan_text import PlannedMerge, collect_titles_by_branch, print_merge_plans
 from sot_tui.verbs.worktree.merge_selection import ProjectTasks
 from sot_tui.verbs.worktree.merge_undo import UndoCommand
 from sot_tui.verbs.worktree.merge_usage import NO_AGENT_HINT, SELECTING_OPTIONS, find_usage_error
-from sot_tui.wire.machines.ssh import TERMINAL_VARIABLE
 from sot_tui.work import git
 from sot_tui.work.merges import landing, messages, order, plan as plans, planning, wording
 from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeResult, MergeStage
@@ -105,14 +104,13 @@ Without GitHub or gh, the branch is pushed and the forge's address for opening t
 The exit code is 1 if any branch could not be merged. Uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
 --ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
-Run by an agent, it always sends a message from that agent.
+Only you may run this: it is refused below an agent, and in the terminals that sot-tui starts.
+With --yes or without a terminal, it stops at a set-up, check or teardown command that you have not approved.
 """
 _PREFIX = "sot-tui merge:"
+_ONLY_THE_USER = "only the user may merge, push or undo, in the dashboard or in a terminal that sot-tui did not start"
 _MAX_TITLES_IN_QUESTION = 3
 _MAX_EDITED_FILES = 30
-_MAX_ANSWER_BYTES = 1024
-_STDIN = 0
-_STDOUT = 1
 
 
 def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str = "") -> int:
@@ -125,6 +123,9 @@ def main(argv: list[str], on: RemoteMachine | None = None, *, undoes_only: str =
     if mistake:
         return report_usage_error(USAGE, f"{_PREFIX} {mistake}")
     home = get_current_comm_home()
+    reason = user_check.explain_why_caller_is_not_user(home, os.environ, home.procs.pid())
+    if reason:
+        return report_failure(f"{_PREFIX} {_ONLY_THE_USER}. This process is refused because {reason}")
     if on:
         return _merge_on_machine(on, ["merge", *argv])
     code = agent_lookup.run_on_agents_machine(home, ["merge", *argv], args.positionals, _merge_on_machine)
@@ -162,11 +163,7 @@ class _MergeCommand:
         self._home = home
         self._caller = caller
         self._args = args
-        # Over ssh, stdin is no terminal, and this variable says that the user has one at the other end. It is removed
-        # from the environment, so that the project's check and git's hooks do not inherit it.
-        has_remote_terminal = bool(os.environ.pop(TERMINAL_VARIABLE, ""))
-        can_ask = has_remote_terminal or os.isatty(_STDIN)
-        self._is_asking = can_ask and not args.has_option("--yes", "--dry-run")
+        self._confirmation = Confirmation(args)
         self._fleet = read_fleet_or_raise(home, is_brief=False)
         if args.has_option("--accepted"):  # a task's phase also depends on what git says of its folder
             self._fleet = work_status.with_git_statuses(self._fleet)
@@ -183,7 +180,7 @@ class _MergeCommand:
             partial(list_running_agents_and_shells, home),
             self._stop_agent,
             self._output_forwarder.print_complete_lines,
-            requester=_describe_requester(home, caller),
+            requester=f"the user (pid {home.procs.pid()})",
             on_stage=_report_waiting_for_other_merge,
         )
 
@@ -244,7 +241,7 @@ class _MergeCommand:
             self._committing = {agent.id for agent in passed}
         ended = {}
         if not self._args.has_option("--dry-run"):
-            ended = combined_request.follow_requests_of(self._context, agents, self._caller.row)
+            ended = combined_request.follow_requests_of(self._context, agents)
             agents = {folder: agent for folder, agent in agents.items() if folder not in ended}
         now = self._home.clock.now()
         unnamed = [agent for agent in agents.values() if agent not in named]
@@ -258,7 +255,7 @@ class _MergeCommand:
         """Show the plan, ask once, and land the branches together, or send them in a combined pull request."""
         merges, planning_code = self._plan_merges(agents, for_request=for_request)
         requests = combined_request.plan_requests(merges) if for_request else []
-        if self._will_show_messages(merges):
+        if self._confirmation.is_plan_read_first and any(merge.can_start for merge in merges):
             merges = [self._propose_report_as_message(merge) for merge in merges]
         self._print_plans(merges, [fact for request in requests for fact in request.facts])
         self._return_changed_tasks(merges)
@@ -266,7 +263,7 @@ class _MergeCommand:
         blocker = next(filter(None, (*(request.blocker for request in requests), *unseen)), None)
         if blocker:
             return report_failure(f"{_PREFIX} {blocker}")
-        if not (self._is_asking or self._args.has_option("--dry-run")):
+        if not (self._confirmation.will_ask or self._args.has_option("--dry-run")):
             merges = [merge.commit_despite_conflict() for merge in merges]
         self._confirm_merges(merges)
         with self._output_forwarder:
@@ -285,19 +282,13 @@ class _MergeCommand:
             self._send_back([(merge, result) for merge, result in outcomes if result.fix_prompt or result.follows])
         return max(codes)
 
-    def _will_show_messages(self, merges: list[PlannedMerge]) -> bool:
-        """Return whether the plan goes to a terminal, and the user is then asked to confirm it."""
-        return self._is_asking and os.isatty(_STDOUT) and any(merge.can_start for merge in merges)
-
     def _propose_report_as_message(self, merge: PlannedMerge) -> PlannedMerge:
-        """Return the merge with its commit's subject among what the plan shows, taken from the report if possible."""
-        message = merge.options.commit_message
-        if not message or self._args.has_option("--commit-message"):
+        """Return the merge with the agent's report as the subject for its uncommitted files, if that is possible."""
+        if not merge.options.commit_message or self._args.has_option("--commit-message"):
             return merge
         report = read_reported_result(self._home, os.environ, merge.agent)
-        if subject := messages.suggest_subject_from_report(merge.plan, report):
-            message = add_task(subject, merge.options.task)
-        return merge._replace(options=merge.options._replace(commit_message=message), shows_subject=True)
+        subject = messages.suggest_subject_from_report(merge.plan, report)
+        return merge._replace(options=merge.options._replace(commit_message=subject)) if subject else merge
 
     def _return_changed_tasks(self, merges: list[PlannedMerge]) -> None:
         if self._args.has_option("--dry-run"):
@@ -306,13 +297,18 @@ class _MergeCommand:
             if merge.plan.clearance.late_change:
                 return_to_review(self._home, merge.agent)
 
+    @property
+    def _runs_commands(self) -> bool:
+        return not self._args.has_option("--dry-run") or self._args.has_option("--check", "--yes")
+
     def _confirm_merges(self, merges: list[PlannedMerge]) -> None:
         """Ask whether to go ahead, unless no merge can start. Raises RefusedError if the user declines."""
         titles = [wording.format_merge_title(merge.plan, merge.options) for merge in merges if merge.can_start]
         if not titles:
             return
         subject = self._name_tasks_in(join_names_with_limit(titles, _MAX_TITLES_IN_QUESTION, "; "))
-        if not self._ask_user_to_confirm(subject):
+        commands = [command for merge in merges for command in merge.list_commands()] if self._runs_commands else []
+        if not self._confirmation.confirm(subject, commands):
             raise RefusedError("Cancelled. Nothing was merged")
 
     def _carry_out(self, merges: list[PlannedMerge], confirmed_requests: set[str]) -> list[MergeResult]:
@@ -387,8 +383,7 @@ class _MergeCommand:
             folder,
             agent.session,
             send_task,
-            self._ask_user_to_confirm,
-            self._caller.row,
+            self._confirmation,
             partial(return_to_review, self._home, agent),
             partial(showing_as_landing, self._home, [agent]),
         )
@@ -421,10 +416,6 @@ class _MergeCommand:
             fetcher=self._fetcher,
             for_request=for_request,
         )
-        # Cleaning up would stop the terminal in which this command runs.
-        if any(occupant.row == self._caller.row for occupant in plan.rows):
-            reason = "this command runs in its terminal"
-            plan = plan._replace(keep_reason=reason, keep_reason_if_committed=reason)
         choices = self._choose_merge_options(agent, plan)
         if for_request:
             # In a combined pull request each task is one commit, and `--message` is the text of the request instead.
@@ -451,11 +442,11 @@ class _MergeCommand:
     def _choose_merge_options(self, agent: AgentView, plan: plans.MergePlan) -> plans.MergeOptions:
         """Return what the command line asks for, with the plan's defaults for the method and the commit message."""
         args = self._args
-        subject, task = read_public_texts(self._home, os.environ, [agent])[agent.id]
+        subject = make_task_subject(agent)
         commit_message = ""
         is_committed = agent.id in self._committing or plan.clearance.is_accepted
         if plan.uncommitted_files and is_committed and agent.id not in self._carried:
-            suggested = add_task(messages.suggest_commit_subject(plan, subject), task)
+            suggested = messages.suggest_commit_subject(plan, subject)
             commit_message = args.values_by_option_name.get("--commit-message", suggested).strip()
         method = next((name for name in plans.METHODS if args.has_option(f"--{name}")), plan.default_method)
         return plans.MergeOptions(
@@ -466,7 +457,6 @@ class _MergeCommand:
             commit_message=commit_message,
             hooks=not args.has_option("--no-verify"),
             subject=subject,
-            task=task,
         )
 
     def _print_plans(self, merges: list[PlannedMerge], request_facts: list[tuple[str, str]]) -> None:
@@ -477,13 +467,11 @@ class _MergeCommand:
 
     def _rehearse(self, tasks: list[landing.MergeTask]) -> list[MergeResult]:
         """Carry out a dry run, and return one result for each task."""
-        # Without one of these options, the user has not agreed to the project's commands, and may not have seen them.
-        run_commands = self._args.has_option("--check", "--yes")
-        results = landing.rehearse_tasks(self._context, tasks, run_commands=run_commands)
+        results = landing.rehearse_tasks(self._context, tasks, run_commands=self._runs_commands)
         described = []
         for task, result in zip(tasks, results, strict=True):
             if result.ok:
-                message = _describe_successful_dry_run(task.plan, task.options, ran_commands=run_commands)
+                message = _describe_successful_dry_run(task.plan, task.options, ran_commands=self._runs_commands)
                 described.append(result._replace(message=message))
             else:
                 described.append(result)
@@ -524,27 +512,7 @@ class _MergeCommand:
                 report_failure(f"{_PREFIX} {error.message}")
 
     def undo_last_merge(self, machine: str) -> int:
-        return UndoCommand(self._context, self._fleet, self._args, self._ask_user_to_confirm).run(machine)
-
-    # -- the user and the agents ---------------------------------------------------------------------------------------
-
-    def _ask_user_to_confirm(self, subject: str) -> bool:
-        """Ask the user on the terminal whether to go ahead, even if stdout is a pipe, and return the answer.
-
-        Returns True without asking if no terminal is behind stdin, or with `--yes` or `--dry-run`.
-        """
-        if not self._is_asking:
-            return True
-        if os.isatty(_STDOUT):
-            write_stdout("Go ahead? [y/N] ")
-        else:
-            try:
-                with open(os.ttyname(_STDIN), "wb", buffering=0, opener=_open_tty_for_writing) as terminal:
-                    terminal.write(f"{sanitize_line(subject)}. Go ahead? [y/N] ".encode("utf-8", "replace"))
-            except OSError:  # after `su` the terminal belongs to another user, and over ssh there is none
-                print_stderr(f"{subject}. Go ahead? [y/N]")
-        answer = os.fsdecode(os.read(_STDIN, _MAX_ANSWER_BYTES))
-        return bool(user_input.parse_bool(answer))
+        return UndoCommand(self._context, self._fleet, self._args, self._confirmation.confirm).run(machine)
 
     def _stop_agent(self, row: str) -> None:
         ended = despawning.despawn_agent(self._home, os.environ, self._caller, row)
@@ -569,21 +537,6 @@ def _describe_successful_dry_run(plan: plans.MergePlan, choices: plans.MergeOpti
     return f"Dry run: {plan.source.branch} can be merged{caveat}. Nothing was changed"
 
 
-def _open_tty_for_writing(path: str, _flags: int) -> int:
-    """Open a terminal without creating or truncating anything, and without making it the controlling terminal."""
-    return os.open(path, os.O_WRONLY | os.O_NOCTTY)
-
-
 def _report_waiting_for_other_merge(stage: MergeStage) -> None:
     if stage is MergeStage.WAITING:
         print_stderr(f"{_PREFIX} waiting for another merge in this repository")
-
-
-def _describe_requester(home: CommHome, caller: identity.SessionIdentity) -> str:
-    """Describe for the event log who ran this command: the user, or an agent and how it was identified."""
-    pid = home.procs.pid()
-    reason = user_check.explain_why_caller_is_not_user(home, os.environ, pid)
-    if reason:
-        name = f"@{caller.name}" if caller.name else "an agent or script"
-        return f"{name} (pid {pid}: {reason})"
-    return f"the user (pid {pid})"

@@ -9,9 +9,10 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches, collect_task_titles_by_folder, get_title
 from sot_tui.verbs.shared.console import write_stdout
-from sot_tui.work.merges import order, passed_trees, wording
+from sot_tui.work.merges import messages, order, passed_trees, wording
 from sot_tui.work.merges.plan import PULL_REQUEST
 from sot_tui.work.merges.wording import WHY_KEPT, FactRole
+from sot_tui.work.working_copy import approval
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
@@ -33,12 +34,6 @@ class PlannedMerge(NamedTuple):
     headline: str | None = None
     edits: tuple[str, ...] = ()
     """In a main checkout, a line for each agent with the files that it is known to have edited."""
-    shows_subject: bool = False
-    """The plan must show the subject of the commit, which may be words of a conversation."""
-
-    @property
-    def subject(self) -> str:
-        return self.options.commit_message.partition("\n")[0]
 
     @property
     def can_start(self) -> bool:
@@ -47,12 +42,40 @@ class PlannedMerge(NamedTuple):
         has_effect = has_work or wording.will_remove_worktree(self.plan, self.options)
         return has_effect and not wording.find_merge_blocker(self.plan, self.options)
 
+    def list_commands(self) -> list[approval.ProjectCommand]:
+        """Return the project's commands that may run. Hooks and lock files need the set-up even without a check."""
+        plan = self.plan
+        settings = plan.settings
+        if wording.has_work_to_merge(plan, self.options):
+            check = settings.check if self.options.check else ""
+            return approval.list_commands(plan.common, check=check, setup=settings.setup, teardown=settings.teardown)
+        if wording.will_remove_worktree(plan, self.options):
+            return approval.list_commands(plan.common, teardown=settings.teardown)
+        return []
+
+    def list_added_words(self) -> list[tuple[str, str]]:
+        """Return, as facts of a plan, all that is written into commits beyond the messages that the branch has."""
+        facts = []
+        if self.plan.will_commit_uncommitted_files(self.options):
+            facts += _label_lines("Commit as", self.options.commit_message)
+        if self.options.message:
+            facts += _label_lines("Message", self.options.message)
+        subject = messages.describe_added_subject(self.plan, self.options)
+        if subject and subject != self.options.commit_message:
+            facts.append(("Subject", subject))
+        return facts
+
     def commit_despite_conflict(self) -> PlannedMerge:
         """Return a merge that commits the files before it meets their conflict, which a script can then resolve."""
         committed = self.plan.if_committed
         if committed is None or committed.result.tree:
             return self
         return self._replace(plan=self.plan._replace(if_committed=None))
+
+
+def _label_lines(label: str, text: str) -> list[tuple[str, str]]:
+    first, *others = text.split("\n")
+    return [(label, first), *(("", line) for line in others)]
 
 
 def collect_titles_by_branch(fleet: Fleet, merges: Sequence[PlannedMerge]) -> dict[str, str]:
@@ -96,7 +119,7 @@ def print_merge_plans(
         title = format_landing_title(method, forecasts.values(), targets)
         print_plan(
             add_titles_to_branches(title, titles),
-            [*_summarize(merges, forecasts, titles, in_full=in_full), *request_facts, *_list_subjects(merges, titles)],
+            [*_summarize(merges, forecasts, titles, in_full=in_full), *request_facts, *_list_added_words(merges)],
         )
 
 
@@ -104,20 +127,19 @@ def _list_own_facts(merge: PlannedMerge) -> list[tuple[str, str]]:
     facts = [("Report", merge.headline)] if merge.headline else []
     facts += wording.list_merge_plan_details(merge.plan, merge.options)
     facts += (("Edited by", line) for line in merge.edits)
-    if merge.shows_subject:
-        facts.append(("Commit as", merge.subject))
+    facts += merge.list_added_words()
     if merge.warning:
         facts.append(("Warning", merge.warning))
     return facts
 
 
-def _list_subjects(merges: Sequence[PlannedMerge], titles: Mapping[str, str]) -> list[tuple[str, str]]:
+def _list_added_words(merges: Sequence[PlannedMerge]) -> list[tuple[str, str]]:
     """List them also for the tasks that are expected to stay, since those are still tried."""
-    return [
-        ("Commit as", f"{add_titles_to_branches(merge.plan.source.branch, titles)}: {merge.subject}")
-        for merge in merges
-        if merge.shows_subject
-    ]
+    facts = []
+    for merge in merges:
+        for label, text in merge.list_added_words():
+            facts.append((label, f"{merge.plan.source.branch}: {text}" if label else text))
+    return facts
 
 
 def _summarize(

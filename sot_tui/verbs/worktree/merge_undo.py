@@ -14,7 +14,6 @@ from sot_tui.fleet.reading.current import update_engine
 from sot_tui.history.merge_status import locate_removed_worktree
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.servers.undoing import undo_landing
-from sot_tui.verbs.machines.remote_agents import explain_why_caller_is_not_user
 from sot_tui.verbs.shared import agent_lookup
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.verbs.worktree.asking import find_engine_for_user
@@ -104,7 +103,7 @@ class UndoCommand:
         if engine and resumes_agent:
             text = engine.run_command("undo_merge", repository=plan.repo.main.path, commit=plan.record.new)["sentence"]
         else:
-            result = undo_landing(self._context, plan, partial(explain_why_caller_is_not_user, self._home))
+            result = undo_landing(self._context, plan)
             if not result.ok:
                 raise RefusedError(result.message)
             text = result.message

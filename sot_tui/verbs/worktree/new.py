@@ -13,7 +13,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, SotError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.caller import identity, rows, spawning
+from sot_tui.caller import identity, rows, spawning, user_check
 from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
 from sot_tui.comm.home import CommHome, get_current_comm_home
@@ -154,10 +154,17 @@ def _restore_worktree(shortname: str, base: str) -> int:
     return report_failure(f"{_PREFIX} {reason}") if reason else ExitCode.OK
 
 
+def _can_ask_user() -> bool:
+    """An agent may give its commands a terminal too, and must not approve anything there."""
+    if not os.isatty(0):
+        return False
+    return not user_check.explain_why_caller_is_not_user(get_current_comm_home(), os.environ, os.getpid())
+
+
 def _run_setup_command(path: str) -> str:
     """Run the project's setup command in a worktree created without an agent. Return an error, or ""."""
     try:
-        command = setup_command.ask_for_approval(path) if os.isatty(0) else setup_command.read_pending_command(path)
+        command = setup_command.ask_for_approval(path) if _can_ask_user() else setup_command.read_approved_command(path)
         if not command:
             return ""
         with CommandOutputForwarder() as relay:

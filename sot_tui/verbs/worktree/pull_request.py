@@ -5,8 +5,6 @@ Without a terminal the user cannot confirm, so a force push and a merge on GitHu
 
 from __future__ import annotations
 
-import os
-
 from sot_tui.base.errors import ExitCode, RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
@@ -16,6 +14,7 @@ from sot_tui.work import checkout, git, project
 from sot_tui.work.pulls import description, plan as plans, steps, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
 from sot_tui.work.pulls.tracking import PullRequestTracker
+from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,7 +22,9 @@ if TYPE_CHECKING:
 
     from sot_tui.agents.sessions.session import Session
     from sot_tui.base.options import ParsedArgs
+    from sot_tui.verbs.worktree.confirming import Confirmation
     from sot_tui.work.merges.context import MergeContext
+    from sot_tui.work.merges.plan import MergePlan
 
 _PREFIX = "sot-tui merge:"
 _METHODS = ("merge", "squash", "rebase")
@@ -31,15 +32,12 @@ _PULL_REQUEST_OPTIONS = ("--pr", "--draft", "--force-with-lease", "--on-github")
 
 
 class AgentBeingMerged(NamedTuple):
-    """The agent whose branch is being merged, with callbacks to send it a task and to ask the user to confirm."""
+    """The agent whose branch is being merged, with the means to send it a task and to ask the user to confirm."""
 
     folder: str
     session: Session | None
     send_task: Callable[[str], None]
-    confirm: Callable[[str], bool]
-    """Asks the user about the plan with this title, unless there is no terminal or `--yes` was given."""
-    caller_row: str
-    """The terminal in which this command runs, which a clean-up must not end."""
+    confirmation: Confirmation
     return_to_review: Callable[[], None]
     showing_as_landing: Callable[[], AbstractContextManager[None]]
 
@@ -53,7 +51,7 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
     if not (args.has_option(*_PULL_REQUEST_OPTIONS) or _should_use_pull_request(context, agent.folder, args, method)):
         return None
     # A conversation may be private, so it is quoted only if the user reads the text before it is published.
-    is_read_first = _will_ask(args) and os.isatty(1)
+    is_read_first = agent.confirmation.is_plan_read_first
     conversation = description.read_session_title_and_last_answer(agent.session if is_read_first else None)
     plan = plans.plan_pull_request(
         context.home, agent.folder, context.list_occupants(), args.values_by_option_name.get("--into", ""), conversation
@@ -62,17 +60,11 @@ def run_pull_request_flow_if_needed(context: MergeContext, agent: AgentBeingMerg
         return None  # its work has been reverted, and may be merged again
     if args.has_option("--commit", "--commit-message") and plan.step is not PullRequestStep.CLEAN_UP:
         raise RefusedError("--commit is for local merges. Commit the files first, or use --ask-agent")
-    if plan.removal and any(occupant.row == agent.caller_row for occupant in plan.removal.rows):
-        plan = plan._replace(removal=plan.removal._replace(keep_reason="this command runs in its terminal"))
     if plan.pull and plan.step not in {*PUSHING_STEPS, PullRequestStep.CLEAN_UP} and not args.has_option("--on-github"):
         return _report_nothing_to_push(plan, agent, args)
     if plan.step in PUSHING_STEPS and args.has_option("--on-github"):
         raise RefusedError(f"{plan.checkout.branch} has commits that no pull request has. Push them with --pr first")
     return _confirm_and_take_step(context, plan, _build_pull_request_options(plan, args, method), agent, args)
-
-
-def _will_ask(args: ParsedArgs) -> bool:
-    return os.isatty(0) and not args.has_option("--yes")
 
 
 def _confirm_and_take_step(
@@ -89,8 +81,9 @@ def _confirm_and_take_step(
     if plan.clearance.late_change:
         agent.return_to_review()
     # A confirmation agrees to a forced push too, since the plan has shown it.
-    asks = _will_ask(args) and not obstacle
-    if asks and not agent.confirm(wording.format_plan_title(plan)):
+    asks = agent.confirmation.will_ask and not obstacle
+    commands = _list_commands(plan.checking) if plan.checking and options.check else []
+    if not obstacle and not agent.confirmation.confirm(wording.format_plan_title(plan), commands):
         raise RefusedError("Cancelled. Nothing was changed")
     with agent.showing_as_landing():
         result = steps.execute_pull_request_plan(
@@ -103,6 +96,13 @@ def _confirm_and_take_step(
         for line in result.output:
             print_stderr(sanitize_line(line))
     return _report_failure(result.message, result.fix_prompt, agent, args)
+
+
+def _list_commands(checking: MergePlan) -> list[approval.ProjectCommand]:
+    settings = checking.settings
+    return approval.list_commands(
+        checking.common, check=settings.check, setup=settings.setup, teardown=settings.teardown
+    )
 
 
 def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:

@@ -1,16 +1,20 @@
-"""The default commit messages for a merge, a squash and an agent's uncommitted files."""
+"""The default commit messages for a merge, a squash and an agent's uncommitted files.
+
+A merge or squash commit gets the messages of the branch's own commits, and at most the one line that
+`describe_added_subject` returns. Every plan shows that line, so no other text of a task may be added here.
+"""
 
 from __future__ import annotations
 
 import os
 import re
 
-from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import make_subject_from_report
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
+from sot_tui.work.merges.plan import MERGE, REBASE
 
 if TYPE_CHECKING:
     from sot_tui.work.merges.commits import OwnCommit
@@ -37,7 +41,7 @@ def suggest_commit_subject(plan: MergePlan, subject: str) -> str:
 def suggest_subject_from_report(plan: MergePlan, report: str) -> str:
     """Return a subject from the agent's report line, or "" if it gives none or a recent commit has used it.
 
-    These are words of a conversation. Commit them only if the user has seen the whole subject.
+    These are words of a conversation. Commit them only if the user is asked first.
     """
     subject = make_subject_from_report(report)
     return subject if subject and not _is_recent_subject(plan, subject, plan.source.head) else ""
@@ -63,32 +67,61 @@ def _rank_subject(subject: str) -> int:
     return 0 if _SIDE_WORK.search(subject) else 1
 
 
-def _choose_subject(plan: MergePlan, options: MergeOptions) -> str:
-    """Return the subject of a task's entry in the target's history: its title, or that of its main commit."""
-    commits = _list_authored_commits(plan)
-    if len(commits) == 1:
-        return commits[0].subject
-    # The agent's subjects have passed the project's commit-msg hook, and the task's words may not.
-    is_usable = options.subject and not (commits and "commit-msg" in plan.hooks_to_run(options))
-    if is_usable and not _is_recent_subject(plan, options.subject, plan.commits.start):
+def describe_added_subject(plan: MergePlan, options: MergeOptions) -> str:
+    """Return the words that a merge, squash or combined pull request may get beyond the commits' own, or "".
+
+    This does not ask whether a merge commit is needed, because the target may move after the plan is shown.
+    """
+    commits_first = plan.will_commit_uncommitted_files(options)
+    if plan.is_in_place or not (plan.commits.own or commits_first):
+        return ""
+    if plan.for_request and options.subject:
         return options.subject
-    if commits:
-        return max((commit.subject for commit in commits), key=_rank_subject)
+    method = plan.choose_method(options)
+    if options.message or method == REBASE:
+        return ""
+    commit_count = len(_list_authored_commits(plan))
+    if commits_first:
+        commit_count += 1
+    if not commit_count or (method == MERGE and _has_message_hook(plan, options)):
+        return _format_git_subject(plan)
+    return options.subject if _may_use_task_subject(plan, options, commit_count) else ""
+
+
+def _has_message_hook(plan: MergePlan, options: MergeOptions) -> bool:
+    return options.hooks and any(hook.name == "commit-msg" for hook in plan.hooks)
+
+
+def _may_use_task_subject(plan: MergePlan, options: MergeOptions, commit_count: int) -> bool:
+    # The agent's subjects have passed the project's commit-msg hook, and the task's words may not.
+    return bool(options.subject) and commit_count > 1 and not _has_message_hook(plan, options)
+
+
+def _format_git_subject(plan: MergePlan) -> str:
     return f"Merge branch '{plan.source.branch}'"
 
 
+def _choose_subject(plan: MergePlan, options: MergeOptions) -> str:
+    """Return the subject of a task's entry in the target's history: its title, or that of its main commit."""
+    commits = _list_authored_commits(plan)
+    if not commits:
+        return _format_git_subject(plan)
+    is_usable = _may_use_task_subject(plan, options, len(commits))
+    if is_usable and not _is_recent_subject(plan, options.subject, plan.commits.start):
+        return options.subject
+    return max((commit.subject for commit in commits), key=_rank_subject)
+
+
 def default_merge_message(plan: MergePlan, options: MergeOptions) -> str:
-    """Return a merge commit's message: the task's subject and text, and git's usual `Merge branch` line."""
-    merge = f"Merge branch '{plan.source.branch}'"
+    """Return a merge commit's message, which is one line."""
+    commits = _list_authored_commits(plan)
     subject = _choose_subject(plan, options)
-    if subject == merge:
-        return add_task(merge, options.task)
-    if "commit-msg" in plan.hooks_to_run(options):  # such hooks know a merge by git's words
-        return add_task(f"{merge}: {subject}", options.task)
+    if not commits:
+        return subject
+    if _has_message_hook(plan, options):  # such hooks know a merge by git's words
+        return f"{_format_git_subject(plan)}: {subject}"
     # The task's only commit has this subject too, and release tools would list it twice.
-    if len(_list_authored_commits(plan)) == 1:
-        subject = f'Merge "{subject}"'
-    return f"{add_task(subject, options.task)}\n\n{merge}"
+    return f'Merge "{subject}"' if len(commits) == 1 else subject
 
 
 def default_squash_message(plan: MergePlan, options: MergeOptions) -> str:
@@ -109,7 +142,7 @@ def default_squash_message(plan: MergePlan, options: MergeOptions) -> str:
     if leading in bodies:
         bodies.remove(leading)
     bodies.insert(0, leading)
-    text = add_task("\n\n* ".join(filter(None, bodies)) or plan.source.branch, options.task)
+    text = "\n\n* ".join(filter(None, bodies)) or "Squash"
     return "\n\n".join(
         filter(None, (text, "\n".join(line for line in trailers if not line.startswith(SQUASH_TRAILER))))
     )

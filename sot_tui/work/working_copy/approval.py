@@ -10,7 +10,8 @@ from contextlib import suppress
 
 from sot_tui.base import paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.errors import RefusedError
+from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
@@ -20,6 +21,14 @@ HOW_TO_ANSWER = "press = in the dashboard"
 _POLL_SECS = 0.5
 _EACH_TURN = "\0each turn"
 """No command contains a NUL."""
+
+
+class ProjectCommand(NamedTuple):
+    """A command from the settings of the repository with the shared git folder `common`."""
+
+    common: str
+    kind: str
+    text: str
 
 
 def get_approvals_folder() -> str:
@@ -36,6 +45,21 @@ def _get_approval_path(common: str, command: str) -> str:
 def is_approved(common: str, command: str) -> bool:
     """Return whether a command may run in the repository with the shared git folder `common`."""
     return not command or os.path.exists(_get_approval_path(common, command))
+
+
+def list_commands(common: str, *, check: str = "", setup: str = "", teardown: str = "") -> list[ProjectCommand]:
+    texts = {"check": check, "set-up": setup, "teardown": teardown}
+    return [ProjectCommand(common, kind, text) for kind, text in texts.items() if text]
+
+
+def list_unapproved(commands: Iterable[ProjectCommand]) -> list[ProjectCommand]:
+    return [command for command in dict.fromkeys(commands) if not is_approved(command.common, command.text)]
+
+
+def refuse_unapproved(commands: Iterable[ProjectCommand], remedy: str = HOW_TO_ANSWER) -> None:
+    """Raise RefusedError unless all these commands may run without a question."""
+    if unapproved := list_unapproved(commands):
+        raise RefusedError(f"The project's {unapproved[0].kind} command is not approved. To approve it, {remedy}")
 
 
 def approve(common: str, command: str) -> None:

@@ -25,6 +25,7 @@ PENDING_FILE = "sot-tui-not-set-up"
 _WRAPPER = (
     f'"$1" -E -P -m sot_tui.work.working_copy.setup_command "$2" || exit; shift 2; unset {COMMANDS_VARIABLE}; exec "$@"'
 )
+_HOW_TO_APPROVE = f"start an agent in the worktree, or {HOW_TO_ANSWER}"
 _ASKING = f"blocked:kind=question:msg={b2a_base64(b'Run the new set-up command?', newline=False).decode()}"
 
 
@@ -36,6 +37,13 @@ def is_pending(top: str) -> bool:
 def read_pending_command(top: str) -> str:
     """Return the set-up command that a worktree still needs, or "". Raises RefusedError."""
     return project.read_project_settings(top).setup if is_pending(top) else ""
+
+
+def read_approved_command(top: str) -> str:
+    """Return the pending command, for a caller that cannot ask the user. Raises RefusedError if it is new."""
+    command = read_pending_command(top)
+    approval.refuse_unapproved(approval.list_commands(git.find_common_git_folder(top), setup=command), _HOW_TO_APPROVE)
+    return command
 
 
 def ask_for_approval(top: str) -> str:

@@ -212,45 +212,56 @@ async def test_chosen_target_is_kept_on_the_way_back_from_the_pull_request_dialo
         assert scene.commands_of_type(PreviewMerges)[-1].into == "release"
 
 
-@pytest.mark.parametrize(("words", "is_used"), [(3, True), (10, True), (20, False)])
-async def test_subject_from_the_conversation_is_used_only_if_all_of_it_is_shown(words, is_used):
-    subject = " ".join(f"word{number}." for number in range(words))
-    async with open_plan(replace(LOOSE, commit_message_if_shown=subject)) as (one, scene, _):
+async def confirm_until_queued(one, scene):
+    """Return what was queued, with the screen as it was at each confirmation."""
+    scene.answers[QueueMerges] = CommandOutcome.failure("Not now")
+    pages = []
+    while not scene.commands_of_type(QueueMerges):
+        assert len(pages) < 30
+        pages.append(one.screen_text())
+        await one.pilot.press("ctrl+s")
+        await settle(one)
+    return scene.commands_of_type(QueueMerges)[0].requests, pages
+
+
+def add_subject(item, subject):
+    return replace(item, descriptions=tuple(replace(variant, added_subject=subject) for variant in item.descriptions))
+
+
+@pytest.mark.parametrize("count", [3, 10, 20, 150])
+async def test_single_merge_shows_every_word_that_it_writes(count):
+    message = " ".join(f"word{number}." for number in range(count))
+    subject = " ".join(f"title{number}." for number in range(count))
+    async with open_plan(add_subject(replace(LOOSE, commit_message_if_shown=message), subject)) as (one, scene, _):
         await one.pilot.press("S")
-        expected = subject if is_used else LOOSE.commit_message
-        await one.until(lambda: all(word in one.screen_text() for word in expected.split()))
-        await one.pilot.press("y")
-        await one.until(lambda: scene.commands_of_type(QueueMerges))
-    (queued,) = scene.commands_of_type(QueueMerges)
-    assert queued.requests[0].choices.commit_message == expected
+        await one.until(lambda: "word2." in one.screen_text())
+        (request,), pages = await confirm_until_queued(one, scene)
+    assert request.choices.commit_message == message
+    assert [word for word in f"{message} {subject}".split() if word not in "".join(pages)] == []
 
 
-async def test_commit_shows_all_of_a_long_task_before_it_becomes_the_message():
-    task = "\n".join(f"Step {number}." for number in range(30))
-    shown = replace(LOOSE.shown, target=LOOSE.shown.branch, task=task, is_text_public=True)
+async def test_commit_shows_all_of_a_long_message_before_it_is_used():
+    message = "\n".join(f"Step {number}." for number in range(30))
+    shown = replace(LOOSE.shown, target=LOOSE.shown.branch)
     files = (UncommittedFile(HOSTILE, is_chosen=True, is_earlier=False),)
-    async with open_plan(replace(LOOSE, shown=shown, files=files, commit_message="Subject")) as (one, scene, _):
-        scene.answers[QueueMerges] = CommandOutcome.failure("Not now")
+    async with open_plan(replace(LOOSE, shown=shown, files=files, commit_message=message)) as (one, scene, _):
         await one.until(lambda: "Step 3." in one.screen_text())
-        seen = ""
-        for _ in task.splitlines():
-            if not scene.commands_of_type(QueueMerges):
-                seen += one.screen_text()
-                await one.pilot.press("ctrl+s")
-        (request,) = scene.commands_of_type(QueueMerges)[0].requests
-        assert (request.choices.commit_message, request.shown.task) == (f"Subject\n\n{task}", "")
-        assert [line for line in task.splitlines() if line not in seen] == []
-        assert "\x1b" not in seen
+        (request,), pages = await confirm_until_queued(one, scene)
+    assert request.choices.commit_message == message
+    assert [line for line in message.splitlines() if line not in "".join(pages)] == []
+    assert "\x1b" not in "".join(pages)
 
 
-@pytest.mark.parametrize(("size", "count", "has_room"), [((120, 40), 4, True), ((80, 24), 14, False)])
-async def test_landing_uses_exactly_the_subjects_that_its_summary_shows_whole(size, count, has_room):
+@pytest.mark.parametrize(
+    ("size", "count", "keys", "fits"), [((120, 40), 4, "", True), ((80, 24), 14, "", False), ((80, 24), 14, "d", False)]
+)
+async def test_landing_shows_every_subject_before_it_starts(size, count, keys, fits):
     def build(number):
         key = f"row:shop-wt-{number}"
-        subject = f"Begin{number}. {'and so on ' * 6}End{number}."
-        return replace(
-            LOOSE, agent=key, shown=replace(LOOSE.shown, agent=key), commit_message_if_shown=subject, is_accepted=True
-        )
+        message = f"Begin{number}. {'and so on ' * 6}End{number}."
+        shown = replace(LOOSE.shown, agent=key)
+        item = replace(LOOSE, agent=key, shown=shown, commit_message_if_shown=message, is_accepted=True)
+        return add_subject(item, f"Title{number}.")
 
     previews = [build(number) for number in range(count)]
     previews[0] = replace(previews[0], forecast_if_committed=LandingForecast(problem="It stays, but is tried"))
@@ -260,12 +271,15 @@ async def test_landing_uses_exactly_the_subjects_that_its_summary_shows_whole(si
     async with open_scene(scene, size) as one:
         await one.app.push_screen(MergeDialog(one.app.machine_state, AGENT, "row:shop-wt-tax", follow=False))
         await one.until(lambda: "End1." in one.screen_text())
-        shown = [f"End{number}." in one.screen_text() for number in range(count)]
-        await one.pilot.press("y")
-        await one.until(lambda: scene.commands_of_type(QueueMerges))
-    (queued,) = scene.commands_of_type(QueueMerges)
-    assert [request.choices.commit_message != LOOSE.commit_message for request in queued.requests] == shown
-    assert (shown[0], all(shown[1:])) == (False, has_room)
+        await one.pilot.press(*keys)
+        await settle(one)
+        requests, pages = await confirm_until_queued(one, scene)
+    assert [request.choices.commit_message for request in requests] == [
+        item.commit_message_if_shown for item in previews
+    ]
+    words = [f"{word}{number}." for word in ("Begin", "End", "Title") for number in range(count)]
+    assert [word for word in words if word not in "".join(pages)] == []
+    assert (len(pages) == 1) == fits
 
 
 async def test_commit_dialog_says_who_edited_a_file_if_that_is_known():

@@ -4,7 +4,6 @@ from itertools import combinations
 
 import pytest
 
-from sot_tui.base.git.commit_body import add_task
 from sot_tui.base.git.landing import LandingForecast, describe_check, summarize_landing
 from sot_tui.work.conflicts.send_back import StayingTask, chain_tasks
 from sot_tui.work.merges import relocking
@@ -89,13 +88,3 @@ def test_lock_file_is_refused_if_its_tool_upgrades_or_loses_a_version():
     assert merged == toml(b="2.0", a="1.1", c="3.0")
     results = (merged, merged.replace("3.0", "3.1"), merged.replace("1.1", "1.0"), f"<<<<<<< ours\n{merged}")
     assert [relocking.keeps_both_sides(*sides, result) for result in results] == [True, False, False, False]
-
-
-def test_commit_body_has_the_rest_of_the_task_without_control_characters():
-    assert add_task("Round the tax", "round the tax.") == "Round the tax"
-    message = add_task("Round the tax", "Round the tax.\n\n- Half up\x1b[2J " + "and up " * 20)
-    assert message.startswith("Round the tax\n\n- Half up")
-    assert add_task(message, "Round the tax.\n\n- Half up\x1b[2J " + "and up " * 20) == message
-    assert add_task("Tabs or spaces", "Tabs or spaces?") == "Tabs or spaces"
-    assert add_task("Round", "Round the tax\nHalf up") == "Round\n\nRound the tax\nHalf up"
-    assert ("\x1b" in message, max(map(len, message.split("\n"))) <= 72) == (False, True)

@@ -12,6 +12,7 @@ import pytest
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.work.worktrees import ORIGIN_FILE
+from tests.support.approvals import approve_commands
 from tests.support.scripted_daemon import ScriptedDaemon
 from tests.system.e2e.test_json import documented, keys_of
 
@@ -47,6 +48,11 @@ class Repository:
         ran = subprocess.run(["git", *words], cwd=at or self.work, env=self.box.env, capture_output=True, check=False)
         assert ran.returncode == 0, ran.stderr
         return ran.stdout.decode()
+
+    def set_command(self, name: str, command: str) -> None:
+        """Set the project's check, set-up or teardown, and approve it as the user would."""
+        self.git("config", f"sot-tui.{name}", command)
+        approve_commands(self.work, self.box.env)
 
     def commit(self, name: str, at: Path | None = None) -> None:
         (at or self.work).joinpath(name).write_text(f"{name}\n")

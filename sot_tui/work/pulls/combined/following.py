@@ -85,13 +85,8 @@ def _name_tracking_ref(request: CombinedRequest) -> str:
     return f"{refs.REMOTES}{request.remote}/{request.branch}"
 
 
-def follow_request(
-    context: MergeContext, common: str, request: CombinedRequest, own_row: str = ""
-) -> RequestEnd | None:
-    """Fetch, and end the request if it has landed or was closed. None if it is still open. Raises SotError or OSError.
-
-    `own_row` is the terminal in which this runs, which the clean-up must not end.
-    """
+def follow_request(context: MergeContext, common: str, request: CombinedRequest) -> RequestEnd | None:
+    """Fetch, and end the request if it has landed or was closed. None if it is open. Raises SotError or OSError."""
     cache = PullRequestCache(context.home, os.environ)
     if not any(os.path.isdir(task.folder) for task in request.tasks):
         cache.forget_combined_request(common, request.branch)
@@ -111,7 +106,7 @@ def follow_request(
         if current is None or current.commit != request.commit:  # another process has ended or updated it
             return None
         if is_over:
-            end = _settle_tasks(context, request, pull, own_row, was_merged=was_merged)
+            end = _settle_tasks(context, request, pull, was_merged=was_merged)
         else:
             end = _let_go(request, "was closed")
         now = context.home.clock.now()
@@ -133,7 +128,7 @@ def follow_request(
 
 
 def _settle_tasks(
-    context: MergeContext, request: CombinedRequest, pull: PullRequest | None, own_row: str, *, was_merged: bool
+    context: MergeContext, request: CombinedRequest, pull: PullRequest | None, *, was_merged: bool
 ) -> RequestEnd:
     """Clean up each task that the upstream has, and return the others to the user."""
     search = UpstreamSearch(request, _read_upstream_head(request))
@@ -158,7 +153,7 @@ def _settle_tasks(
     for task in arrived:
         # If the engine has gone, this raises, and the next one takes up the rest.
         occupants = context.list_occupants()
-        removal = _clean_up(context, request, task, occupants, own_row) if os.path.isdir(task.folder) else ""
+        removal = _clean_up(context, request, task, occupants) if os.path.isdir(task.folder) else ""
         messages[task.folder] = ". ".join(filter(None, (f"Merged into {name} by its pull request", removal)))
     if arrived or was_merged:
         summary = f"The pull request from {request.branch} has been merged into {name}"
@@ -175,11 +170,7 @@ def _is_reverted(request: CombinedRequest, task: CombinedTask) -> bool:
 
 
 def _clean_up(
-    context: MergeContext,
-    request: CombinedRequest,
-    task: CombinedTask,
-    occupants: Sequence[AgentOrShellInFolder],
-    own_row: str,
+    context: MergeContext, request: CombinedRequest, task: CombinedTask, occupants: Sequence[AgentOrShellInFolder]
 ) -> str:
     """Remove a landed task's worktree unless something speaks against it, and return a sentence about it."""
     consent = RemovalConsent(task.ignored, task.teardown)
@@ -192,8 +183,6 @@ def _clean_up(
         reason = f"{task.branch} has changed since it was sent"
     elif plan.commit_subjects or plan.commits.reverted:
         reason = f"{request.upstream_name} has reverted its work"
-    elif any(occupant.row == own_row for occupant in plan.rows):
-        reason = "this command runs in its terminal"
     if reason:
         return f"Its folder stays: {reason}"
     plan = plan._replace(keep_reason="", rows=tuple(occupant for occupant in plan.rows if occupant.row in task.rows))

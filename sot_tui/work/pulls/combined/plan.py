@@ -114,7 +114,7 @@ def _describe_push(destination: Destination, existing: CombinedRequest | None) -
     if existing:
         return [("Replaces", f"{existing.branch} on {remote}"), ("Updates", existing.url)]
     if destination.project:
-        opens = f"In {destination.project.full_name}, with each task's title and planned text"
+        opens = f"In {destination.project.full_name}, with a list of the tasks' subjects"
     else:
         opens = "Nothing. Open the pull request yourself; a link is shown if one is known"
     return [("Pushes", f"A new branch {BRANCH_PREFIX}… to {remote}, with one commit for each task"), ("Opens", opens)]

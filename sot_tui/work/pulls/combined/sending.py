@@ -96,11 +96,10 @@ class _Sender:
         # It is stored before it is opened, so that another attempt updates this branch and pushes no second one.
         project = self._destination.project
         self._cache.store_combined_request(first.common, request, project)
-        texts = {task.plan.source.path: task.options.task for task in chain}
         if project and request.number:
-            message = f"Updated the pull request: {request.url}{self._comment_on_update(project, request, texts)}"
+            message = f"Updated the pull request: {request.url}{self._comment_on_update(project, request)}"
         else:
-            message = self._open(first.common, request, self._describe(request, texts, first.onto))
+            message = self._open(first.common, request, self._describe(request, first.onto))
         log_merge_event(self._context, first.repo.project_path, message, succeeded=True)
         return MergeResult(ok=True, message=message, request_branch=request.branch)
 
@@ -170,8 +169,8 @@ class _Sender:
             )
         return tip
 
-    def _describe(self, request: CombinedRequest, texts: dict[str, str], base: str) -> description.PullRequestText:
-        listed = text.describe_tasks(request.tasks, texts, description.read_template(request.repository, base))
+    def _describe(self, request: CombinedRequest, base: str) -> description.PullRequestText:
+        listed = text.describe_tasks(request.tasks, description.read_template(request.repository, base))
         if not self._options.message:
             return listed
         title, _, body = self._options.message.partition("\n")
@@ -202,9 +201,9 @@ class _Sender:
             message += f" · a title and description are in {path}"
         return message
 
-    def _comment_on_update(self, project: GitHubRepository, request: CombinedRequest, texts: dict[str, str]) -> str:
+    def _comment_on_update(self, project: GitHubRepository, request: CombinedRequest) -> str:
         """Add a comment, since the user may have edited the description. Return words about a failure, or ""."""
-        comment = text.describe_update(self._existing.tasks if self._existing else (), request.tasks, texts)
+        comment = text.describe_update(self._existing.tasks if self._existing else (), request.tasks)
         if not comment:
             return ""
         args = ("pr", "comment", f"--repo={project.gh_repo_option_value}", "--body-file=-", str(request.number))
