@@ -14,12 +14,12 @@ from tests.worktrees.linked import write_files
 pytestmark = pytest.mark.guard
 
 
-def test_proposal_leaves_out_production_files_and_warns_of_a_shared_database(shop):
+def test_proposal_leaves_out_production_files_and_those_that_name_a_database(shop):
     files = dict.fromkeys((".env.production", ".env.a\x1b", ".env.[x]"), "")
     write_files(shop.top, files | {".gitignore": ".env*", ".env": "DB_URL=postgres://me:secret@localhost/shop"})
     asked = question.read_question(str(shop.top))
-    assert shlex.split(asked.proposed.copy) == [".env", r".env.\[x\]"]
-    assert asked.notes[0] == "Tests may write to your own database: DB_URL in .env is copied for them"
+    assert shlex.split(asked.proposed.copy) == [r".env.\[x\]"]
+    assert asked.notes[0] == "Not copied, so that tests cannot write to your own database: DB_URL in .env"
     (shop.top / ".worktreeinclude").touch()
     assert question.read_question(str(shop.top)).proposed.copy == ""
 

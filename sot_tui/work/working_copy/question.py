@@ -60,13 +60,16 @@ def read_question(folder: str, *, only_if_due: bool = False) -> ProjectQuestion:
     root = read_project_folder(top) if is_proposing or not is_approved else ProjectFolder(top, frozenset())
     if is_proposing:
         proposal = propose_commands(root)
-        guesses = {"copy": _propose_files(top), "setup": proposal.setup, "check": proposal.check}
+        local_files = _list_local_files(top)
+        guesses = {"copy": _propose_files(top, local_files), "setup": proposal.setup, "check": proposal.check}
         # Only a setting that was never stored is proposed. A stored empty value means that the user wants none.
         proposed = current._replace(**{key: value for key, value in guesses.items() if f"sot-tui.{key}" not in stored})
         patterns = (
             ignored_files.list_copy_patterns(top) if proposed.copy == current.copy else shlex.split(proposed.copy)
         )
-        warnings.append(databases.describe_shared_database(top, ignored_files.list_files_to_copy(top, patterns)))
+        copied = ignored_files.list_files_to_copy(top, patterns)
+        warnings.append(databases.describe_shared_database(top, copied))
+        warnings.append(databases.describe_withheld_files(top, (name for name in local_files if name not in copied)))
         offers = proposal.offers
         if (proposed.setup, proposed.check) != (current.setup, current.check) or not proposed.check:
             warnings.append(proposal.unchecked)
@@ -92,14 +95,20 @@ def _list_commands(recipe: ProjectRecipe) -> tuple[str, ...]:
     return recipe.setup, recipe.check, recipe.teardown
 
 
-def _propose_files(top: str) -> str:
+def _list_local_files(top: str) -> list[str]:
+    """List the ignored settings and instructions, unless the project says itself what to copy."""
     if os.path.lexists(f"{top}/{ignored_files.INCLUDE_FILE}") or not os.path.lexists(f"{top}/.git"):
-        return ""
+        return []
     ignored = disposable.list_ignored_paths(top)
     folders = tuple(name for name in ignored if name.endswith("/"))
     names = list(filter(is_local_settings_file, ignored))
     names += (name for name in list_untracked_instructions(top) if name in ignored or name.startswith(folders))
-    names = list(filter(str.isprintable, names))
+    return list(filter(str.isprintable, names))
+
+
+def _propose_files(top: str, local_files: list[str]) -> str:
+    # Tests and migrations that nobody has read would run against that database.
+    names = [name for name in local_files if not databases.list_database_variables(top, name)]
     return shlex.join(re.sub(r"[][*?\\!#]", r"\\\g<0>", name) for name in names[:_MAX_PROPOSED_FILES])
 
 
