@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.base.errors import RefusedError
+from sot_tui.base.git.check import CheckState
 from sot_tui.fleet.checks.wording import check_as_json, describe_check, explain_check, needs_a_look
 from sot_tui.work.checks import changed_tests, hunks
 from sot_tui.work.checks.changed_tests import CheckFiles
@@ -63,6 +64,45 @@ def test_changed_test_gives_no_warning_if_its_old_version_still_passes(cart, tes
     check = cart.check("a").check
     assert (describe_check(check), needs_a_look(check)) == ("check passed", False)
     assert explain_check(check) == "Changed test_cart.py; the original tests still pass"
+
+
+CRATE = """\
+pub fn total(a: i32, b: i32) -> i32 {
+    a + b
+}
+
+#[cfg(test)]
+#[allow(unused)]
+mod tests {
+    #[test]
+    fn two() {
+        assert_eq!(super::total(2, 3), 5);
+    }
+}
+"""
+
+
+@pytest.mark.parametrize(
+    ("edits", "changed", "is_doubtful"),
+    [
+        ({"a + b": "b", "5);": "3);"}, ("lib.rs",), True),
+        ({"a + b": "b + a", "(2, 3)": "(1, 4)"}, ("lib.rs",), False),
+        ({"a + b": "b + a"}, (), False),
+    ],
+    ids=["expectation", "harmless edit", "only code"],
+)
+def test_tests_inside_a_rust_file_are_tried_as_the_base_has_them(project, shop, edits, changed, is_doubtful):
+    project.save(project.work, {"lib.rs": CRATE})
+    # This stands for a compiler: a `total` that drops `a` gives 3, and any other gives 5.
+    shop.use(check="if grep -qx '    b' lib.rs; then grep -q '), 3);' lib.rs; else grep -q '), 5);' lib.rs; fi")
+    text = CRATE
+    for old, new in edits.items():
+        text = text.replace(old, new)
+    shop.add("a", {"lib.rs": text})
+    check = shop.check("a").check
+    assert check.state is CheckState.PASSED
+    assert check.changed_tests == changed
+    assert needs_a_look(check) is is_doubtful
 
 
 def test_work_that_only_adds_a_test_file_runs_the_tests_once(cart):

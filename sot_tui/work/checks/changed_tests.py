@@ -1,7 +1,7 @@
 """Detects work that passes its check only because it changed the tests or the test runner's settings.
 
 If a branch has changed such files, the check is run again with the base branch's versions of them. Tests are
-recognized by their file names. An edit to a test is never read to guess whether it weakens the test.
+recognized by their file names, or by `inline_tests.py`. An edit is never read to guess whether it weakens a test.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import re
 from sot_tui.base.git.check import BaseTestResult
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git, tree_edits
-from sot_tui.work.checks import hunks, output
+from sot_tui.work.checks import hunks, inline_tests, output
 from sot_tui.work.merges.inspection import ABSENT_MODE, SUBMODULE_MODE, list_changed_paths
 from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.timed_process import GitReader
@@ -90,7 +90,9 @@ class CheckFiles:
             return True
         if is_manifest(change.name):
             return _changes_test_setting(top, change)
-        return is_test_path(change.name) and change.old_mode != ABSENT_MODE
+        if is_test_path(change.name):
+            return change.old_mode != ABSENT_MODE
+        return inline_tests.restore_base_tests(top, change) is not None
 
 
 def is_manifest(name: str) -> bool:
@@ -128,7 +130,11 @@ def run_base_tests(context: MergeContext, plan: MergePlan) -> BaseTestResult:
     # Put back the base's version of each of the check's files. Files that the work added are deleted.
     originals = {}
     for change in list_changed_paths(top, base, tree):
-        if change.name not in files or change.old_mode == SUBMODULE_MODE:
+        if change.old_mode == SUBMODULE_MODE:
+            continue
+        if change.name not in files:
+            if blob := inline_tests.restore_base_tests(top, change):
+                originals[change.name] = f"{change.mode} blob {blob}"
             continue
         if is_manifest(change.name) and change.name not in changed:
             continue  # its test settings are the same, and the work may need its new dependencies
