@@ -13,6 +13,8 @@ import pytest
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.talk import trusted_program
 from sot_tui.engine.terminals import sandboxing
+from sot_tui.work.git import find_repository
+from sot_tui.work.remove_worktree import REFLOG_REFS, remove_worktree_and_branch
 from tests.planned.stand_ins import commit, git, make_repository
 from tests.support import git_3
 from tests.terminals.unit.rows.test_row_arguments import row_of, write
@@ -111,6 +113,16 @@ def test_task_has_a_stash_of_its_own(task, agent):
     assert task.run("cat cart.py new.py; git stash list") == "mine\nnew\n"
     task.run("git stash clear")
     assert task.read_shared_state() == before
+
+
+def test_what_a_task_leaves_in_its_stash_is_saved_when_its_worktree_is_removed(task):
+    task.run("echo first >cart.py; git stash; echo second >cart.py; git stash")
+    task.run("echo dropped >cart.py; git stash; git stash drop")
+    shutil.rmtree(task.place.cache)
+    repo = find_repository(str(task.shop))
+    assert remove_worktree_and_branch(repo, repo.linked[0]) == ""
+    saved = git(task.shop, "for-each-ref", "--format=%(refname)", REFLOG_REFS).split()
+    assert sorted(git(task.shop, "show", f"{ref}:cart.py") for ref in saved) == ["first", "second"]
 
 
 @pytest.mark.parametrize("by_full_path", [False, True])

@@ -59,6 +59,15 @@ prepare_stash() {
     run_in_stash update-ref HEAD "$("$git" -C "$folder" rev-parse HEAD)"
 }
 
+# The cache is deleted in the end, but what the worktree's own refs hold is saved when the worktree is removed.
+# A sandbox may forbid deleting a ref, so that of an entry which has gone is moved to HEAD.
+keep_stash_entries() {
+    "$git" -C "$root" for-each-ref --format='update %(refname) HEAD' refs/worktree/stash |
+        "$git" -C "$root" update-ref --stdin
+    run_in_stash stash list --format='update refs/worktree/stash/%H %H' | sort -u |
+        "$git" -C "$root" update-ref --stdin
+}
+
 find_command "$@"
 
 if [ "$command" = stash ] && is_own_worktree; then
@@ -69,7 +78,9 @@ if [ "$command" = stash ] && is_own_worktree; then
     done
     prepare_stash || exit
     run_in_stash "$@"
-    exit
+    code=$?
+    keep_stash_entries
+    exit $code
 fi
 
 if [ "$command" = branch ] && is_guarded; then
