@@ -50,13 +50,13 @@ class PushSendResult(NamedTuple):
     """Whether sending was skipped because of a rate limit pause."""
     postponed: str = ""
     """`HELD_BACK` or `OVER_LIMIT` if the push was queued for a digest."""
-    tls_error: str = ""
-    """A fixed message that describes a certificate or handshake error."""
+    connection_error: str = ""
+    """A fixed message that describes an error of the certificate, the handshake or the proxy."""
 
     @property
     def user_fixable_failure_cause(self) -> str:
         """Why a push could not be sent, if it needs the user to fix it (such as a TLS error); otherwise ""."""
-        return self.tls_error or _REFUSALS.get(self.status, "")
+        return self.connection_error or _REFUSALS.get(self.status, "")
 
     @property
     def failure_description(self) -> str:

@@ -4,8 +4,8 @@ Retries are limited (NFA-08): a transport error or 5xx response is retried once,
 Redirects are not followed, so the token goes to no other server. Failures are reported as fixed messages, because an
 error's own text may contain the secret address.
 
-Among the proxy variables, lower-case names win, as in curl. Localhost is never proxied. A proxy's URL may contain a
-password, so it is never shown.
+Among the proxy variables, lower-case names win, as in curl. Localhost is never proxied. A proxy that cannot be used
+is not bypassed. Its URL may contain a password, so it is never shown.
 """
 
 from __future__ import annotations
@@ -52,7 +52,9 @@ _TOO_MANY = 429
 _FIRST_SERVER_ERROR = 500
 _TRANSIENT = frozenset({0, _TOO_MANY, 500, 502, 503, 504})
 UNTRUSTED = "the server's certificate is not trusted"
+_UNUSABLE_PROXY = "the proxy is not an http:// one"
 _NEXT_STEPS = {
+    _UNUSABLE_PROXY: "use one that is, or add the ntfy server to no_proxy to connect directly",
     UNTRUSTED: "set SSL_CERT_FILE to a file with the certificate of its authority",
     NOT_AUTHORISED: "check STEWARD_NTFY_TOKEN, and that its account may use the topic",
 }
@@ -62,6 +64,10 @@ _TLS_ERRORS = {
     64: "the server's certificate is for another name",
 }
 """Keyed by OpenSSL's verification code."""
+
+
+class UnusableProxyError(ValueError):
+    """The configured proxy is of a kind that we cannot speak to, such as SOCKS."""
 
 
 class _HttpRequest(NamedTuple):
@@ -154,7 +160,9 @@ class PushSender:
         attempt.join(min(ATTEMPT_SECS, max(0.0, deadline - self._clock.monotonic())))
         attempt.cancel()
         self._update_rate_limit_from_response(attempt.status, attempt.retry_after)
-        return PushSendResult(0 < attempt.status < _SUCCESS_BELOW, attempt.status, tls_error=attempt.tls_error)
+        return PushSendResult(
+            0 < attempt.status < _SUCCESS_BELOW, attempt.status, connection_error=attempt.connection_error
+        )
 
 
 class _HttpRequestThread(Thread):
@@ -168,7 +176,7 @@ class _HttpRequestThread(Thread):
         self._cancelled = False
         self.status = 0
         self.retry_after = ""
-        self.tls_error = ""
+        self.connection_error = ""
 
     def cancel(self) -> None:
         """Abort the request, and ignore any response."""
@@ -183,7 +191,7 @@ class _HttpRequestThread(Thread):
         try:
             self._send_request()
         except (OSError, ValueError, http.client.HTTPException) as error:
-            self.tls_error = describe_tls_error(error)
+            self.connection_error = describe_connection_error(error)
         finally:
             if self._connection is not None:
                 self._connection.close()
@@ -252,8 +260,10 @@ def build_auth_headers(target: PushTarget) -> dict[str, str]:
     return {} if parts.username is None else {"Authorization": _encode_basic_auth_header(parts)}
 
 
-def describe_tls_error(error: Exception) -> str:
-    """Return a fixed message for a TLS error, whose own text may contain the address, or "" for other errors."""
+def describe_connection_error(error: Exception) -> str:
+    """Return a fixed message for a TLS or proxy error, whose own text may contain the address, or "" for others."""
+    if isinstance(error, UnusableProxyError):
+        return _UNUSABLE_PROXY
     if isinstance(error, ssl.SSLCertVerificationError):
         return _TLS_ERRORS.get(error.verify_code, UNTRUSTED)
     return "the TLS handshake failed" if type(error) is ssl.SSLError else ""
@@ -280,18 +290,19 @@ def _encode_basic_auth_header(url: SplitResult) -> str:
 
 
 def find_proxy_for_url(url: SplitResult, environ: Mapping[str, str]) -> SplitResult | None:
-    """Return the proxy for an address, or None to connect directly; raises ValueError for a malformed one."""
+    """Return the proxy for an address, or None to connect directly; raises ValueError for an unusable one."""
     for_scheme, general, exempt = (
         (environ.get(name) or environ.get(name.upper(), "")).strip()
         for name in (f"{url.scheme}_proxy", "all_proxy", "no_proxy")
     )
-    # Only an HTTP proxy can be used. With any other kind, such as SOCKS, the connection is direct.
     configured = for_scheme or general
     patterns = ("localhost", "127.0.0.0/8", "::1", *exempt.lower().replace(",", " ").split())
     if not configured or any(_is_excluded_by_no_proxy(url, pattern) for pattern in patterns):
         return None
     proxy = urlsplit(configured if "://" in configured else f"http://{configured}")
-    return proxy if proxy.scheme == "http" and proxy.hostname else None
+    if proxy.scheme != "http" or not proxy.hostname:
+        raise UnusableProxyError
+    return proxy
 
 
 def _is_excluded_by_no_proxy(url: SplitResult, pattern: str) -> bool:

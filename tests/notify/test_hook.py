@@ -6,13 +6,12 @@ import json
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING
-from urllib.parse import urlsplit
 
 import pytest
 from hypothesis import given, strategies as st
 
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.notify import event as events, hook, sender, text, transcript
+from sot_tui.notify import event as events, hook, text, transcript
 from tests.notify.stand_ins import home
 from tests.support.fake_system import JumpingClock
 
@@ -338,4 +337,3 @@ def test_transcript_that_links_out_of_its_folder_is_not_read(home, tmp_path):
 def test_unusable_outside_input_is_refused_without_a_crash(home, tmp_path):
     (tmp_path / "turn").write_bytes(b'{"uuid": "a", "message": {"role": "assistant"}}\n{"type": "\xff"}\n')
     assert transcript.scan_transcript(home, f"{tmp_path}/turn").completion_id == ""
-    assert sender.find_proxy_for_url(urlsplit("https://ntfy.invalid"), {"all_proxy": "socks5://proxy"}) is None

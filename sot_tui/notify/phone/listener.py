@@ -90,7 +90,9 @@ class PhoneTapListener(Thread):
                     while not self._stopped.is_set() and (line := stream.readline(LINE_BYTES)):
                         self._handle_ntfy_stream_line(line)
         except _CONNECTION_ERRORS as error:
-            return PushSendResult(status == http.client.OK, status, tls_error=sender.describe_tls_error(error))
+            return PushSendResult(
+                status == http.client.OK, status, connection_error=sender.describe_connection_error(error)
+            )
         return PushSendResult(status == http.client.OK, status)
 
     def _report_status(self, error: str) -> None:
@@ -114,7 +116,7 @@ def check_topic_is_readable(topic: PushTarget) -> PushSendResult:
         with _subscribe_to_ntfy_topic(topic, "poll=1") as (_, response):
             return PushSendResult(response.status == http.client.OK, response.status)
     except _CONNECTION_ERRORS as error:
-        return PushSendResult(delivered=False, tls_error=sender.describe_tls_error(error))
+        return PushSendResult(delivered=False, connection_error=sender.describe_connection_error(error))
 
 
 @contextmanager

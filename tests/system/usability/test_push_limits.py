@@ -43,6 +43,21 @@ def test_push_goes_through_a_configured_proxy_within_the_size_limit(topic, monke
     assert got.headers["proxy-authorization"] == "Basic YW5uOnBA"
 
 
+@pytest.mark.guard
+@pytest.mark.parametrize("scheme", ["socks5", "https"])
+def test_proxy_that_cannot_be_used_is_not_bypassed(topic, monkeypatch, scheme):
+    resolve = socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _host, *more: resolve("127.0.0.1", *more))
+    monkeypatch.setenv("all_proxy", f"{scheme}://ann:SECRET@proxy.invalid")
+    pushes = PushSender(PushTarget(topic.url.replace("127.0.0.1", "push.invalid"), ""), "", JumpingClock())
+    failure = sender.explain_send_failure(pushes.send(NOTICE))
+    assert not topic.requests
+    assert "no_proxy" in failure
+    assert "SECRET" not in failure
+    monkeypatch.setenv("no_proxy", "push.invalid")
+    assert pushes.send(NOTICE).delivered
+
+
 @pytest.mark.usefixtures("topic")
 def test_https_proxy_sees_neither_the_topic_nor_the_token(monkeypatch):
     with ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", 0)) as proxy:
