@@ -226,7 +226,6 @@ UNREADABLE = RegistryReadResult(RegistryReadStatus.UNREADABLE)
         ({"on_leave": "never"}, "once you quit"),
         ({"service": {"state": services.ServiceFileState.MISSING}}, "service install"),
         ({"service": {"enabled": False}}, "enable it"),
-        ({"lingers": False}, "until you log in"),
         ({"fleet": {"row": {"root": make_task("a").folder}}}, "in use"),
         ({"state_home": make_task("a").folder}, "own files"),
         ({"fleet": {"registry": UNREADABLE}}, "unreadable"),
@@ -248,7 +247,6 @@ def test_plan_names_what_would_stop_the_night(engine, monkeypatch, changes, prob
     monkeypatch.setattr(services, "build_service_file", lambda *_: SimpleNamespace(manager=SYSTEMD))
     monkeypatch.setattr(services, "inspect_service_file", lambda *_: status)
     monkeypatch.setattr(services, "format_start_command", lambda _: "enable it")
-    monkeypatch.setattr(services, "is_linger_enabled", lambda _: changes.get("lingers", True))
     monkeypatch.setenv("XDG_STATE_HOME", changes.get("state_home", os.environ["XDG_STATE_HOME"]))
     engine.core.settings = SimpleNamespace(config=SimpleNamespace(get_str=changes.get))
     engine.show(**changes.get("fleet", {}))

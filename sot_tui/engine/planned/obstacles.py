@@ -99,5 +99,3 @@ def _examine_machine(core: EngineCore) -> Iterator[PlanWarning]:
             yield machine_warnings.NO_SERVICE
         elif file.manager is services.ServiceManager.SYSTEMD and not status.enabled:
             yield machine_warnings.warn_of_disabled_service(services.format_start_command(file))
-        elif file.manager is not services.ServiceManager.SYSTEMD or not services.is_linger_enabled(core.home.disk):
-            yield machine_warnings.WAITS_FOR_LOGIN

@@ -16,9 +16,6 @@ NEEDS_OPEN_DASHBOARD = PlanWarning(
     MACHINE.topic, 'Nothing starts once you quit, as on_leave is "never"', "Keep the dashboard open"
 )
 NO_SERVICE = PlanWarning(MACHINE.topic, _WAITS_FOR_DASHBOARD, "To avoid that: sot-tui service install")
-WAITS_FOR_LOGIN = PlanWarning(
-    MACHINE.topic, "After a reboot, the tasks may wait until you log in", "Postpone any updates"
-)
 FOLDER_IN_USE = PlanWarning(
     REFUSAL.topic, "Its folder is in use, so it cannot start there", "End that agent, or use a worktree"
 )
