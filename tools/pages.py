@@ -36,7 +36,8 @@ _SETTINGS_HEAD = """\
 Otherwise sot-tui never writes it. `sot-tui info` prints every setting with its value and source.
 
 An unknown key, a value of the wrong type or an unreadable file causes one warning, in `sot-tui doctor` and on the
-dashboard's message line, and the default is used.
+dashboard's message line, and the default is used. The exceptions are `recordings` and `auto_approve_messages`, which
+count as off if they cannot be read.
 
 Changes apply within a few seconds of saving, also in a running daemon. Only `operator`, `agent_folders`, `ascii` and
 `mouse` need a restart. The table `[keys]` [rebinds keys](keys.md#changing-keys); put it last in the file.
