@@ -52,7 +52,7 @@ async def test_remote_agent_is_checked_and_merged_on_its_own_machine(comm_home, 
 
 async def plan_merge_on_both_machines(opened):
     await opened.until(lambda: {"@atlas/api", "web"} <= set(opened.lines.line_keys))
-    await plan_together(opened, ("web", "@atlas/api"))
+    await plan_together(opened, ("@atlas/api", "web"))
 
 
 @pytest.mark.stress
