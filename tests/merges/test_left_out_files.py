@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.merges.test_merge_queue_dialog import mark_and_plan, sees
+from tests.merges.test_merge_queue_dialog import sees, wait_for_plan_of
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.sweeps import sweep
 
@@ -89,7 +89,7 @@ async def test_queue_says_how_to_include_a_file_that_the_failed_check_lacked(pro
     project.write(worktree, {"pay.txt": "fixed\n"})
     project.agent("b")
     async with joined_dashboard(comm_home, (80, 24)) as opened:
-        await mark_and_plan(opened, "ab")
+        await wait_for_plan_of(opened, "ab")
         await opened.pilot.press("y")
         await sees(opened, "1 merged, 1 not merged", "ran without 1 uncommitted", 'press M and choose "commit first"')
         await opened.pilot.press("M")

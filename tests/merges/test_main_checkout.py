@@ -1,16 +1,19 @@
 """Finishing work in the main checkout: the chosen files are checked and committed, and the user's own stay."""
 
 import json
+import os
 import re
 from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.base.disk import Disk
 from sot_tui.base.task_text import make_commit_subject
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.labels import list_current_topics
 from sot_tui.screens.merges import opening
 from sot_tui.work import earlier_changes
+from sot_tui.work.left_out_files import LeftOutFiles
 from sot_tui.work.merges import landing, moving, records
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.merges.plan import MergeOptions
@@ -247,3 +250,10 @@ def test_first_prompt_is_suggested_only_in_its_own_conversation(title, subject):
     row = SimpleNamespace(title="", task_first_line="Fix the tax")
     agent = SimpleNamespace(row=row, session=SimpleNamespace(title=title, transcript="/log"))
     assert make_commit_subject(*list_current_topics(agent)) == subject
+
+
+def test_command_does_not_commit_a_file_that_the_user_has_unticked(shop):
+    shop.write(shop.work, {"keys.txt": "secret\n"})
+    LeftOutFiles(Disk(), os.environ, str(shop.work)).replace(["keys.txt"])
+    shop.merge("a", "--commit-message", "Work")
+    assert shop.git("show", "--format=", "--name-only").split() == ["-n*", "old"]
