@@ -1,12 +1,13 @@
 """At home: fetches what a server offers, describes it from the fetched commits alone, and lands it on a branch here.
 
-The branch is only fast-forwarded, and no hook runs. The server is told last, and cleans up only then. If it cannot be
-told, it learns with the next branch that is sent. Raises SotError or OSError.
+The branch is only fast-forwarded, once the user's commit hooks agree. The server is told last, and cleans up only then.
+If it cannot be told, it learns with the next branch that is sent. Raises SotError or OSError.
 """
 
 from __future__ import annotations
 
 import os
+from functools import cached_property
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.errors import RefusedError, SotError, describe_error
@@ -15,6 +16,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.servers import arrival, gone_branches, moving, outcomes, plan_warnings, sending
 from sot_tui.servers.arrival_values import Arrival
 from sot_tui.servers.values import INCOMING_REFS, SurveyQuestion
+from sot_tui.servers.vetting import ArrivedWork
 from sot_tui.work import git
 from sot_tui.work.merges import fast_forward, locking, plan as plans, records, target as targets
 from sot_tui.work.untrusted.values import Remedy
@@ -27,6 +29,9 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.context import MergeContext
 
 _LAND_AGAIN = "To land on an existing branch, withdraw this landing, and merge again with that branch as the target"
+_FIX_THERE = (
+    "Nothing has landed. To have an agent fix that, first withdraw the landing: sot-tui --on {machine} merge --undo"
+)
 
 
 class FetchedOffer:
@@ -35,11 +40,14 @@ class FetchedOffer:
     If the target was deleted here, `into` may also be a branch that is where the target was.
     """
 
-    def __init__(self, context: MergeContext, server: Server, link: Link, into: str = "") -> None:
+    def __init__(
+        self, context: MergeContext, server: Server, link: Link, into: str = "", *, runs_hooks: bool = True
+    ) -> None:
         link = sending.require_link(link.project, link.machine)  # a branch may have been sent since it was read
         self._context = context
         self._server = server
         self._link = link
+        self._runs_hooks = runs_hooks
         self._project = link.project
         self._survey = sending.survey_copy(server, link, SurveyQuestion(link.copy))
         if self._survey.offer is None:
@@ -79,7 +87,7 @@ class FetchedOffer:
         title = f"Land the work from {self._server.name} on {kind}{self._branch}"
         weaker = plan_warnings.list_weaker_guards(self._server, self._link)
         arrived = arrival.describe_arrival(self._project, title, offer, state, weaker)
-        return arrived._replace(facts=(*self._describe_start(), *arrived.facts))
+        return arrived._replace(facts=(*self._describe_hooks(), *self._describe_start(), *arrived.facts))
 
     def land(self, shown_commit: str) -> str:
         """Move the branch to the commit that the user was shown, and return a sentence."""
@@ -120,6 +128,22 @@ class FetchedOffer:
         branch = sending.ProjectBranch(self._project, self._target.name, commit)
         return sending.send_branch(self._server, self._link, branch)
 
+    @cached_property
+    def _work(self) -> ArrivedWork:
+        return ArrivedWork(self._project, self._branch, self._offer)
+
+    def _has_hooks_to_run(self) -> bool:
+        return self._runs_hooks and bool(self._work.list_hooks())
+
+    def _will_run_hooks(self) -> bool:
+        return self._has_hooks_to_run() and self._work.can_be_checked_out()
+
+    def _describe_hooks(self) -> tuple[tuple[str, str], ...]:
+        names = ", ".join(self._work.list_hooks())
+        if self._will_run_hooks():
+            return (("Hooks", f"Once you confirm, these run here on the arrived files, with your rights: {names}"),)
+        return (("Skips", f"Your hooks: {names}"),) if names else ()
+
     def _describe_start(self) -> tuple[tuple[str, str], ...]:
         if self._target.present_name or not self._is_new_branch:
             return ()
@@ -146,14 +170,17 @@ class FetchedOffer:
             return targets.TargetCheckout(blocker=f"There is a branch {self._branch} already. {_LAND_AGAIN}")
         if reason := gone_branches.explain_revived_commits(self._link, self._offer, self._survey.open_targets):
             return targets.TargetCheckout(blocker=reason)
+        if private := self._work.find_blocker():
+            return targets.TargetCheckout(blocker=private, remedy=Remedy.WITHDRAW)
         is_new = self._is_new_branch
-        return moving.inspect_checkout(self._context, self._project, self._branch, self._offer, is_new=is_new)
+        state = moving.inspect_checkout(self._context, self._project, self._branch, self._offer, is_new=is_new)
+        if not (state.blocker or is_new) and self._has_hooks_to_run() and not self._work.can_be_checked_out():
+            blocker = "Your hooks cannot judge this work, since git would run its code when it checks the files out"
+            return state._replace(blocker=blocker, remedy=Remedy.NEW_BRANCH)
+        return state
 
-    def _move_branch(self, common: str) -> None:
-        offer = self._offer
-        context = self._context
-        name = self._server.name
-        has_moved = not self._is_new_branch and plans.read_branch_tip(self._project, self._branch) != offer.old
+    def _require_movable_branch(self) -> targets.TargetCheckout:
+        has_moved = not self._is_new_branch and plans.read_branch_tip(self._project, self._branch) != self._offer.old
         if has_moved or not self._starts_from_our_commit():
             moved = self._target.present_name or self._branch
             raise RefusedError(f"{moved} has moved meanwhile, so nothing has landed")
@@ -163,6 +190,19 @@ class FetchedOffer:
             state = self._inspect_checkout()
         if state.blocker:
             raise RefusedError(state.blocker)
+        return state
+
+    def _move_branch(self, common: str) -> None:
+        offer = self._offer
+        context = self._context
+        name = self._server.name
+        state = self._require_movable_branch()
+        if self._will_run_hooks():
+            try:
+                self._work.run_hooks(context)
+            except RefusedError as error:
+                raise RefusedError(f"{error.message.rstrip('.')}. {_FIX_THERE.format(machine=name)}") from error
+            state = self._require_movable_branch()  # the user may have gone on working while they ran
         record = records.MergeRecord(
             id=os.urandom(8).hex(),
             at=format_timestamp(context.home.clock.now()),

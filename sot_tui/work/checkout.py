@@ -70,7 +70,8 @@ def update_dropped_commits(checkout: Checkout, tip: str) -> Checkout:
     if tip in checkout.known_tips or checkout.git_folder == checkout.common:
         return checkout
     finder = base_branch.BaseBranchFinder(GitReader(checkout.top), checkout.common)
-    base = finder.find_base(checkout.branch, checkout.head, base_branch.read_worktree_origin(checkout.git_folder))
+    origin = base_branch.read_worktree_origin(checkout.git_folder)
+    base = finder.find_base(checkout.branch, checkout.head, origin, git_folder=checkout.git_folder)
     return checkout._replace(dropped=base.dropped, known_tips=finder.list_consulted_tips() | {tip})
 
 
@@ -118,7 +119,7 @@ def add_base_branch_and_status_notes(located: Checkout, reader: GitReader) -> Ch
         raise UnreadableError(f"{git_folder}: {error.strerror}") from error
     if git_folder != common:
         finder = base_branch.BaseBranchFinder(reader, common)
-        base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder))
+        base = finder.find_base(branch, head, base_branch.read_worktree_origin(git_folder), git_folder=git_folder)
         related = tuple(sorted(finder.consulted_refs))
         located = located._replace(known_tips=finder.list_consulted_tips())
     else:

@@ -26,7 +26,8 @@ def find_base_branch(repo: Repository, tree: Worktree, *, with_dropped: bool = F
     # Git lists a branch without commits with an id of zeros.
     head = tree.head if tree.head.strip("0") else ""
     origin = base_branch.read_worktree_origin(git_folder) if git_folder else None
-    return finder.find_base(tree.branch, head, origin, with_dropped=with_dropped)
+    git_folder = worktrees.read_gitdir_from_dot_git_file(tree.path)
+    return finder.find_base(tree.branch, head, origin, with_dropped=with_dropped, git_folder=git_folder)
 
 
 def read_worktree_state(

@@ -118,7 +118,7 @@ class PreparedRepository:
         if self._is_configured:
             entries = project.read_git_config(str(self.main))
             plan = plan._replace(config=dict(entries), settings=project.parse_project_settings(entries))
-        found = hooks.find_hooks(plan.checkout, plan.common, {}, plan.onto, ())
+        found = hooks.find_hooks(plan.checkout, plan.common, {}, plan.onto)
         return plan._replace(hooks=found, settings=plan.settings._replace(**settings))
 
     def head(self, name="a"):

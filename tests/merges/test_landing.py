@@ -234,7 +234,7 @@ def test_npm_regenerates_a_lone_conflicting_lock_file_once_there_is_a_setup(proj
     assert {"packages/cart", "packages/pkg-x", "packages/pkg-y"} <= packages.keys()
 
 
-def test_setup_that_hooks_need_runs_once_for_all_builds(project, tmp_path):
+def test_task_that_a_hook_refuses_is_found_and_the_others_land(project, tmp_path):
     project.write(project.work, {".git/hooks/pre-commit": "#!/bin/sh\ntest -e tool.o && ! git ls-files | grep secret"})
     project.git("config", "sot-tui.setup", f"touch tool.o; echo >>{tmp_path}/set-ups")
     for name in ("a", "b", "c", "secret"):
@@ -242,7 +242,7 @@ def test_setup_that_hooks_need_runs_once_for_all_builds(project, tmp_path):
     (project.work / ".git/hooks/pre-commit").chmod(0o755)
     assert "The pre-commit hook refused" in land(project, ["a", "b", "c", "secret"], "--squash", code=1)
     assert read_first_parent_line(project) == ["Write c", "Write b", "Write a", "one"]
-    assert (tmp_path / "set-ups").read_text() == "\n\n"  # the second is for the branch that was refused
+    assert (tmp_path / "set-ups").read_text() == "\n" * 3  # for four tasks, then two, then three
 
 
 @pytest.mark.parametrize(

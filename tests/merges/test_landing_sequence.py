@@ -8,7 +8,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import PassEvidence
 from sot_tui.work.branches import stacked
 from sot_tui.work.conflicts.mechanical import LockConflict
-from sot_tui.work.merges import landing, passed_trees, records
+from sot_tui.work.merges import landing, passed_trees, records, uncommitted
 from sot_tui.work.merges.build import BuiltMergeCommit
 from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.timed_process import GitReader
@@ -43,6 +43,9 @@ class TreeBench:
             return built
         parents = [plan.commits.start, *[plan.source.head] * (options.method == "merge")]
         return BuiltMergeCommit(self._repo.create_commit(plan.result.tree, *parents), plan.result.tree, plan.changes)
+
+    def commit_files(self, plan, options):
+        return uncommitted.create_preview_commit(plan.source, plan.uncommitted_files, options.commit_message)
 
     def check(self, _, commit, _tree, base, **__):
         self.checked.append(files := "".join(self._repo.files(commit)))

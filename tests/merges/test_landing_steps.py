@@ -7,6 +7,7 @@ import pytest
 from sot_tui.agents.occupant import AgentOrShellInFolder
 from sot_tui.work.merges import fast_forward, plan as plans, planning, steps, uncommitted
 from sot_tui.work.merges.context import MergeFailureReason
+from sot_tui.work.merges.workbench import Workbench
 from tests.merges.prepared import catch_stop
 
 pytestmark = pytest.mark.guard
@@ -53,7 +54,8 @@ def test_plan_is_refused_if_committing_has_changed_the_project_commands(repo, fr
 
 def commit_files(repo, plan, context=None, **options):
     options = plans.MergeOptions("merge", commit_message="Rest", **options)
-    return steps.commit_uncommitted_files(context or repo.context, plan, options)
+    with Workbench(repo.context) as bench:
+        return steps.commit_uncommitted_files(context or repo.context, bench, plan, options)
 
 
 def with_files(plan, *names):
@@ -78,14 +80,14 @@ def test_commit_keeps_the_index_if_a_hook_refuses_and_otherwise_saves_staged_ver
     repo.write(repo.a, {"one": "staged\n"})
     repo.git("add", "one", at=repo.a)
     repo.write(repo.a, {"one": "on disk\n", "two": None, "new": "", "__pycache__/x.pyc": ""})
-    repo.install_hook("pre-commit", "exit 1")
+    repo.install_hook("commit-msg", "exit 1")
     repo.install_hook("post-commit", f"echo committed >>{repo.log}")
     plan = with_files(repo.planned(), "one", "two", "new")
     before = repo.git("status", "--porcelain", at=repo.a)
     assert catch_stop(commit_files, repo, plan).failure is MergeFailureReason.REJECTED
     assert repo.git("status", "--porcelain", at=repo.a) == before
     commit_files(repo, plan, hooks=False)
-    assert (repo.git("status", "--porcelain", at=repo.a), repo.read_log()) == ("?? __pycache__/", ["committed"])
+    assert (repo.git("status", "--porcelain", at=repo.a), repo.read_log()) == ("?? __pycache__/", [])
     saved = repo.git("for-each-ref", "--format=%(objectname)", "refs/sot-tui/reflog")
     assert repo.git("show", f"{saved}:one") == "staged"
 

@@ -41,6 +41,36 @@ def test_pull_request_from_a_fork_has_a_good_title_the_template_and_an_upstream(
     assert (pull.draft, pull.state) == (False, "OPEN")
 
 
+def test_copied_file_is_never_pushed_until_no_commit_has_it(shop, github):
+    shop.write(shop.work, {"key.o": "walrus\n"})
+    shop.git("config", "sot-tui.copy", "key.o")
+    tree = shop.agent("a")
+    shop.save(tree, {".gitignore": ""})
+    shop.git("rm", "--quiet", "key.o", at=tree)
+    shop.git("commit", "-qm", "Take the key out", at=tree)
+    assert "would publish key.o, a copy of your ignored file" in shop.merge("a", "--pr", code=1)
+    assert not github.tip("wt/a")
+    shop.git("reset", "--soft", "main", at=tree)
+    shop.git("commit", "-qm", "Add a", at=tree)
+    assert "Opened a pull request" in shop.merge("a", "--pr")
+
+
+def test_commit_hook_judges_a_push_and_its_refused_commit_is_never_published(shop, github):
+    tree = shop.agent("a", {"deploy": "walrus\n"})
+    hook = shop.work / ".git/hooks/pre-commit"
+    shop.write(hook.parent, {hook.name: "#!/bin/sh\n! git diff --cached | grep -q '^+walrus'\n"})
+    hook.chmod(0o755)
+    assert "The pre-commit hook refused" in shop.merge("a", "--pr", code=1)
+    shop.save(tree, {"deploy": "from the environment\n"})
+    assert "an earlier commit that your hook has refused" in shop.merge("a", "--pr", code=1)
+    shop.git("reset", "--soft", "main", at=tree)
+    shop.git("commit", "-qm", "Deploy", at=tree)
+    hook.write_text("#!/bin/sh\necho formatted >>deploy; git add deploy\n")
+    assert "The pre-commit hook rewrites deploy" in shop.merge("a", "--pr", code=1)
+    assert not github.tip("wt/a")
+    assert "Opened a pull request" in shop.merge("a", "--pr", "--no-verify")
+
+
 def test_open_that_cannot_work_pushes_nothing_and_gives_the_reason(shop, github):
     shop.git("switch", "-qc", "notes")
     shop.save(shop.work, {"diary": "private\n"})

@@ -51,7 +51,7 @@ def world(hub, monkeypatch):
 
     for module in (steps, plans, worker):
         monkeypatch.setattr(module, "plan_pull_request", lambda *_: state.plan)
-    monkeypatch.setattr(workbench, "run_project_check_on_commit", record("check"))
+    monkeypatch.setattr(workbench, "try_branch_before_push", record("check"))
     monkeypatch.setattr(push, "execute_push", record("push"))
     monkeypatch.setattr(remove_worktree, "save_commit_as_backup_ref", record("save"))
     monkeypatch.setattr(cleanup, "remove_merged_worktree", record("remove"))

@@ -4,18 +4,21 @@ import hashlib
 import os
 import shutil
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.agents.catalog import custom_agents_folder
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.task_records import Outcome, TaskRecord
 from sot_tui.notify.phone.project_paths import ProjectPathChecker
+from sot_tui.servers.vetting import ArrivedWork
 from sot_tui.work import changes
 from sot_tui.work.merges import fast_forward
 from sot_tui.work.outcomes import turn_refs
 from sot_tui.work.untrusted.values import Remedy
 from tests.planned.night import git
-from tests.servers.hostile_work import HOOKS, Laptop, Link, write_files
+from tests.servers.hostile_work import HOOKS, Laptop, Link, commit_files, write_files
 
 pytestmark = pytest.mark.guard
 
@@ -98,6 +101,22 @@ def test_no_hook_runs_at_a_landing_or_its_undo(laptop, branch):
     changes.read_git_snapshot(str(laptop.project))
     assert laptop.undo().ok
     assert (laptop.ran, (laptop.project / "gates").exists()) == ([], False)
+
+
+def test_arrived_work_is_held_to_the_rules_of_any_landing(laptop):
+    laptop.commit({"gates/pre-commit": "#!/bin/sh\necho found a key; ! git diff --cached | grep -q '^+walrus'\n"})
+    laptop.configure({"core.hooksPath": "gates", "user.name": "Test", "user.email": "test@example.org"})
+    laptop.receive({"deploy": "walrus\n", "gates/pre-commit": laptop.script("hook")})
+    refused = laptop.offer._replace(tasks=(SimpleNamespace(tip=laptop.offer.new),))
+    with pytest.raises(RefusedError, match="The pre-commit hook refused the commit: found a key"):
+        ArrivedWork(str(laptop.project), "main", refused).run_hooks(laptop.context)
+    assert laptop.ran == []
+    assert ArrivedWork(str(laptop.project), "main", refused).find_blocker() is None
+
+    for files, cause in (({"deploy": "fixed\n"}, "only a squash"), ({"up": Link("../home")}, "up, a link to ../home")):
+        new = commit_files(laptop.server, files)
+        git(laptop.project, "fetch", "-q", str(laptop.server), "main")
+        assert cause in ArrivedWork(str(laptop.project), "main", laptop.offer._replace(new=new)).find_blocker()
 
 
 def test_no_hook_runs_when_the_refs_of_a_local_task_are_cleaned_up(laptop):

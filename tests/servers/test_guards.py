@@ -9,8 +9,6 @@ import pytest
 
 from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.fleet.planned.guards import ProjectGuards, compare_projects
-from sot_tui.servers.guards import read_own_guards
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import git
@@ -34,16 +32,16 @@ GUARDS = {
     "check": Guard("forbidden", "The check on atlas differs", "The check on atlas differs"),
     "set-up": Guard("unlicensed", "The set-up on atlas differs", "The set-up on atlas differs"),
     "copied files": Guard("leaked", "atlas lacks .env", "The check on atlas runs without .env"),
-    "hook": Guard("key", "Your git hook pre-commit does not check", "Your git hook pre-commit does not check"),
 }
-OFFENCES = [guard.offence for guard in GUARDS.values()]
+OFFENCES = [*(guard.offence for guard in GUARDS.values()), "key"]
+"""The last is refused by a git hook, which needs no warning: it judges the work when that lands."""
 REFUSED_BY_CHECK = {f"touch-{name}": "passed" if name == "key" else "failed" for name in OFFENCES}
 
 
-def install_hook(repository, script=HOOK):
+def install_hook(repository):
     hook = repository / ".git/hooks/pre-commit"
     hook.parent.mkdir(exist_ok=True)
-    hook.write_text(script)
+    hook.write_text(HOOK)
     hook.chmod(0o755)
 
 
@@ -97,7 +95,11 @@ def test_sent_plan_warns_of_each_weaker_guard_and_again_before_the_landing(guard
     assert "Claude Code would run any command without asking" in plan
 
     guarded.there.wait_for(**dict.fromkeys(REFUSED_BY_CHECK, "passed"))
-    landing, _ = guarded.merge("--passed").split("Landed 4 tasks")
+    assert "The pre-commit hook refused" in guarded.merge("--passed", code=1)
+    assert guarded.list_files() == set()
+    guarded.merge("--undo")
+    landing, _ = guarded.merge("--passed", "--no-verify", "--squash").split("Landed 4 tasks")
+    assert "Your hooks: pre-commit" in landing
     assert [name for name, guard in GUARDS.items() if guard.reminder not in landing] == [], landing
     assert "It ran without your usual sandbox" in landing
     assert "It may have run commands without asking" in landing
@@ -106,7 +108,6 @@ def test_sent_plan_warns_of_each_weaker_guard_and_again_before_the_landing(guard
 
 @pytest.mark.guard
 def test_sent_plan_refuses_each_offence_once_the_user_has_agreed_to_equal_guards(guarded):
-    install_hook(guarded.copy)
     shown = run_in_terminal(guarded, "Also send .env to atlas?", "Use these settings on atlas?", "Go ahead?")
     assert "Yours replaces `true`" in shown
     assert [name for name, guard in GUARDS.items() if guard.warning in shown] == [], shown
@@ -170,23 +171,6 @@ def test_work_for_two_branches_lands_one_branch_at_a_time(pair):
     assert (pair.list_files("main"), pair.list_files("feature")) == ({"one"}, set())
     pair.merge("--passed")
     assert pair.list_files("feature") == {"two"}
-
-
-@pytest.mark.guard
-@pytest.mark.parametrize(
-    ("script", "check", "is_warned_of"),
-    [
-        ("INSTALL_PYTHON=/bin/python\n", "make test && pre-commit run -a", False),
-        ("INSTALL_PYTHON=/bin/python\n", "make test", True),
-        (HOOK, "make test && pre-commit run -a", True),
-    ],
-)
-def test_hook_is_not_warned_of_if_the_check_runs_it(tmp_path, script, check, is_warned_of):
-    git(tmp_path, "init", "-q")
-    git(tmp_path, "-c", "user.name=Test", "-c", "user.email=test@example.org", "commit", "-qm", "A", "--allow-empty")
-    install_hook(tmp_path, script)
-    in_copy = ProjectGuards(settings=(("check", check),))
-    assert bool(list(compare_projects(read_own_guards(str(tmp_path)), in_copy, "atlas"))) is is_warned_of
 
 
 @pytest.mark.guard

@@ -6,6 +6,7 @@ import json
 import pytest
 
 from tests.planned.night import CHECK, git
+from tests.servers.hostile_work import write_files
 from tests.servers.two_machines import CUTS
 
 pytestmark = pytest.mark.slow
@@ -70,7 +71,20 @@ def test_offer_moves_and_removes_nothing_until_it_is_fetched(pair):
 
 
 @pytest.mark.guard
-def test_landing_runs_no_hook_and_overwrites_no_file_here(pair):
+def test_commit_hook_judges_the_work_here_and_only_once_the_user_has_confirmed(pair):
+    pair.finish_night("one")
+    seen = pair.project.parent / "seen"
+    write_files(pair.project, {".git/hooks/pre-commit": f"#!/bin/sh\ngit diff --cached --name-only >>'{seen}'\n"})
+    pair.offer()
+    arrival = pair.ask("fetch_offer")["arrival"]
+    assert "with your rights: pre-commit" in dict(arrival["facts"])["Hooks"]
+    assert not seen.exists()
+    assert pair.ask("land_offer", commit=arrival["commit"])["good"]
+    assert seen.read_text() == "one\n"
+
+
+@pytest.mark.guard
+def test_landing_runs_no_other_hook_and_overwrites_no_file_here(pair):
     pair.finish_night("one")
     ran = pair.project.parent / "hooks that ran"
     for name in ("post-merge", "pre-push", "reference-transaction", "post-checkout", "post-index-change"):

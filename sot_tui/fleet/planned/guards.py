@@ -1,4 +1,4 @@
-"""The one comparison of a plan's guards with the user's usual way: check, set-up, files, hooks, sandbox and mode.
+"""The one comparison of a plan's guards with the user's usual way: check, set-up, files, sandbox and mode.
 
 The engine that stores a plan compares its agents. For a server, home also compares the project's copy. No I/O.
 """
@@ -16,30 +16,15 @@ if TYPE_CHECKING:
     from sot_tui.fleet.planned.warnings.values import PlanWarning
 
 
-class RefusingHook(NamedTuple):
-    """A git hook that can refuse a commit."""
-
-    name: str
-    digest: str
-    command: str = ""
-    """A check that contains this does what the hook does. Empty if no such command is known."""
-
-
 class ProjectGuards(NamedTuple):
     """What a repository applies to every task."""
 
     settings: tuple[tuple[str, str], ...] = ()
     """The fields of its `ProjectRecipe`."""
-    hooks: tuple[RefusingHook, ...] = ()
     unapproved: tuple[str, ...] = ()
     """The settings whose command the user has not approved in a copy. A merge shows them, but a night cannot."""
     chosen_there: tuple[str, ...] = ()
     """The settings that were set in a copy, and that sending therefore leaves alone."""
-
-    def runs_hook(self, hook: RefusingHook) -> bool:
-        check = dict(self.settings).get("check", "")
-        is_part_of_check = bool(hook.command) and hook.command in check
-        return hook in self.hooks or is_part_of_check
 
     def foresee_night(self, usual: ProjectGuards) -> ProjectGuards:
         """Return what a copy's tasks will get once the `usual` settings have been sent."""
@@ -90,5 +75,3 @@ def compare_projects(usual: ProjectGuards, actual: ProjectGuards | None, machine
         for key, value in usual.settings:
             if value and value != theirs.get(key):  # a setting that only the copy has is no loss
                 yield warnings.warn_of_other_setting(machine, key, value, theirs.get(key))
-    if names := sorted({hook.name for hook in usual.hooks if not (actual and actual.runs_hook(hook))}):
-        yield warnings.warn_of_hooks(machine, names)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from contextlib import closing
+from functools import partial
 
 from sot_tui.base.errors import ExitCode, RefusedError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -15,6 +16,7 @@ from sot_tui.servers.values import SurveyQuestion
 from sot_tui.verbs.machines import copy_links, sent_projects
 from sot_tui.verbs.machines.arrived_work import confirm_arrival, undo_landing_of_server
 from sot_tui.verbs.machines.on_machine import run_on_remote_machine
+from sot_tui.verbs.shared.command_output import CommandOutputForwarder
 from sot_tui.verbs.shared.console import print_result, print_stderr
 from sot_tui.verbs.shared.planned import project_question
 from sot_tui.verbs.shared.planned.connection import PlanConnection
@@ -147,22 +149,25 @@ class _ServerMerge:
     def _fetch(self) -> bool:
         """Show what has arrived, ask, and land it. Return False if it has to land again on the server first."""
         home = self._server.home
+        output = CommandOutputForwarder()
         context = MergeContext(
             home,
             lambda: list_running_agents_and_shells(home),
             end_row=lambda _: None,
-            on_output=lambda _: None,
+            on_output=output.print_complete_lines,
             requester=f"the user (pid {home.procs.pid()})",
         )
-        arrival = FetchedOffer(context, self._server, self._link, self._new_branch).describe()
+        runs_hooks = not self._args.has_option("--no-verify")
+        read_offer = partial(FetchedOffer, context, self._server, self._link, self._new_branch, runs_hooks=runs_hooks)
+        arrival = read_offer().describe()
         print_plan(arrival.title, arrival.facts)
         if arrival.is_outdated or arrival.has_landed:
             return arrival.has_landed
         confirm_arrival(self._link, arrival, may_ask=self._may_ask)
         # The user may have taken long, so both sides are read again.
-        print_result(
-            sanitize_line(FetchedOffer(context, self._server, self._link, self._new_branch).land(arrival.commit))
-        )
+        with output:
+            message = read_offer().land(arrival.commit)
+        print_result(sanitize_line(message))
         return True
 
     def _undo(self, merge_here: Callable[[list[str]], int]) -> int:

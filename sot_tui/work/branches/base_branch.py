@@ -2,7 +2,7 @@ r"""Finds a linked worktree's base: the branch that its work is compared with an
 
 The search begins with the branch that the worktree was created from. sot-tui records that branch for its own worktrees,
 and reads git's reflogs for all others. Renames are followed. If the branch has been deleted, or belongs to another
-worktree and has been merged, its own base is used instead. Nothing is written.
+worktree and has been merged, its own base is used instead.
 
 A worktree's "origin" is our record of where it started. A "follower" is a worktree whose origin names another task's
 branch, which is then "below" it.
@@ -27,7 +27,7 @@ from contextlib import suppress
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import worktrees
-from sot_tui.work.branches import landed, refs, stacked
+from sot_tui.work.branches import kept_reflog, landed, refs, stacked
 from sot_tui.work.branches.dropped import DroppedCommitFinder
 
 if TYPE_CHECKING:
@@ -84,6 +84,7 @@ def write_worktree_origin(git_folder: str, origin: WorktreeOrigin) -> None:
     with open(f"{path}.new", "w", encoding="utf-8", errors="surrogateescape") as file:
         file.write(worktrees.format_worktree_origin(origin))
     os.replace(f"{path}.new", path)
+    kept_reflog.link_reflog(git_folder)
 
 
 def list_followers(repo: Repository, branch: str) -> Iterator[tuple[Worktree, str, WorktreeOrigin]]:
@@ -112,26 +113,29 @@ class BaseBranchFinder:
         self._dropped: dict[str, list[str]] = {}
 
     def find_base(
-        self, branch: str, head: str, origin: WorktreeOrigin | None, *, with_dropped: bool = True
+        self, branch: str, head: str, origin: WorktreeOrigin | None, *, with_dropped: bool = True, git_folder: str = ""
     ) -> BaseBranch:
         """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
         base = self._find_base_recursively(branch, head, origin, frozenset())
         if not (head and with_dropped):
             return base
         origin = origin or worktrees.WorktreeOrigin(base.name, "")
-        dropped = self._list_dropped_commits(branch, head, origin, base.name)
+        dropped = self._list_dropped_commits(branch, head, origin, base.name, git_folder)
         return base._replace(dropped=tuple(dict.fromkeys(dropped)))
 
     def list_consulted_tips(self) -> frozenset[str]:
         """Return the commits at which the answers so far have seen the branches and their remote copies."""
         return frozenset(tip for branch in self._branches.values() for tip in (branch.commit, *branch.remotes.values()))
 
-    def _list_dropped_commits(self, branch: str, head: str, origin: WorktreeOrigin, base: str) -> list[str]:
+    def _list_dropped_commits(
+        self, branch: str, head: str, origin: WorktreeOrigin, base: str, git_folder: str
+    ) -> list[str]:
         """List the commits in the history of `head` that any branch below it has dropped, down to the final target.
 
         `base` is the branch's present base, which its origin may not name.
         """
-        finder = DroppedCommitFinder(self._reader, branch, head, origin.start)
+        taken = kept_reflog.list_taken_commits(self._reader, git_folder) if git_folder and origin.start else ()
+        finder = DroppedCommitFinder(self._reader, branch, head, origin.start, taken)
         dropped = finder.select_borrowed(origin.dropped)
         nearer = list[str]()
         searched = {branch}
@@ -151,7 +155,8 @@ class BaseBranchFinder:
         if task.name not in self._dropped:
             self._dropped[task.name] = []  # the origins may form a cycle
             origin = self._read_branch_worktree_origin(task) or worktrees.WorktreeOrigin("", "", tuple(bases))
-            self._dropped[task.name] = self._list_dropped_commits(task.name, task.commit, origin, "")
+            git_folder = worktrees.read_gitdir_from_dot_git_file(task.folder) if task.folder else ""
+            self._dropped[task.name] = self._list_dropped_commits(task.name, task.commit, origin, "", git_folder)
         return self._dropped[task.name]
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:

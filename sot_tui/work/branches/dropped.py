@@ -24,6 +24,7 @@ from sot_tui.work.branches import landed, refs, stacked
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
+    from sot_tui.work.branches.kept_reflog import TakenCommit
     from sot_tui.work.timed_process import GitReader
 
 _COMMIT_FORMAT = f"%m%H %P|%at%f|%(trailers:key={landed.SQUASH_TRAILER.removesuffix(': ')},valueonly,separator=%x20)"
@@ -61,14 +62,17 @@ class _Past(NamedTuple):
 class DroppedCommitFinder:
     """Finds the dropped commits of one branch, which is at the commit `head`. Its methods raise UnreadableError.
 
-    `start` is the commit at which the branch began, or "" if that is unknown.
+    `start` is the commit at which the branch began, or "" if that is unknown. `taken` outlasts git's reflogs.
     """
 
-    def __init__(self, reader: GitReader, branch: str, head: str, start: str) -> None:
+    def __init__(
+        self, reader: GitReader, branch: str, head: str, start: str, taken: Sequence[TakenCommit] = ()
+    ) -> None:
         self._reader = reader
         self._branch = branch
         self._head = head
         self._start = start
+        self._taken = taken
         self._reflog: list[refs.ReflogEntry] | None = None
 
     def find(self, parent: refs.BranchRefs, nearer: Sequence[str], *, began_on_it: bool) -> list[str]:
@@ -91,15 +95,20 @@ class DroppedCommitFinder:
         # A snapshot of the parent's files was never on that branch.
         if began_on_it and self._start in unmerged and records.owners.get(self._start) != parent.name:
             borrowed.add(self._start)
+        # A purge leaves no reflog of the parent. Then a commit is also told by its amended form, which the parent has.
+        taken_tips = {item.commit for item in self._taken if item.is_from(parent.name)}
+        if self._has_reflog_expired():
+            taken_tips |= {commit for commit, facts in unmerged.items() if facts.identity in on_parent}
+        taken_tips &= unmerged.keys() - own
         # No reflog lists these if it has expired, or if they reached the parent only as a squash that is gone again.
         known_tips = _list_merged_tips(parent.name, unmerged) | {
             tip
             for tip in borrowed
             if not landed.compare_commit_with_target_branch(self._reader, parent.name, tip).is_merged
         }
-        past = _read_past(self._reader, parent, known_tips)
+        past = _read_past(self._reader, parent, known_tips | taken_tips)
 
-        taken = self._select_commits_taken_from(parent.name, unmerged)
+        taken = self._select_commits_taken_from(parent.name, unmerged) | taken_tips
         inherited = taken & _list_meeting_points(unmerged, past)
         inherited |= self._match_parents_commits(unmerged, past) - own
         dropped = _walk(unmerged, inherited) - own
@@ -147,6 +156,10 @@ class DroppedCommitFinder:
 
     def _list_rebase_targets(self) -> set[str]:
         return {commit for entry in self._read_reflog() for commit in _REBASE_TARGET.findall(entry.action)}
+
+    def _has_reflog_expired(self) -> bool:
+        reflog = self._read_reflog()
+        return bool(self._branch) and not (reflog and reflog[-1].action.startswith("branch: Created"))
 
     def _read_reflog(self) -> list[refs.ReflogEntry]:
         if self._reflog is None:

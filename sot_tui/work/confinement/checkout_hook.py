@@ -23,7 +23,7 @@ def run_confined(main: str, top: str) -> list[str]:
     try:
         head = git.read_output(top, "rev-parse", "HEAD")
         config = dict(project.read_git_config(main))
-        installed = hooks.find_hooks(main, git.find_common_git_folder(main), config, head, (), ("post-checkout",))
+        installed = hooks.find_hooks(main, git.find_common_git_folder(main), config, head, ("post-checkout",))
         copy = find_working_copy(top) if installed else None
         if copy is None:
             return []

@@ -1,4 +1,4 @@
-"""Builds one merge, squash or rebase in the scratch worktree, with git's hooks and settings.
+"""Builds one merge, squash or rebase in the scratch worktree, with git's settings and the hooks for its message.
 
 The plan holds a trial merge. Its tree, `plan.result.tree`, is called the predicted tree, and is empty if the trial
 conflicted. Where sot-tui resolves a file itself, as with a changelog, the build takes the file from that tree.
@@ -9,10 +9,10 @@ from __future__ import annotations
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
 from sot_tui.work.conflicts.replay import ReplayFault
-from sot_tui.work.git_commands.failures import describe_failure
 from sot_tui.work.merges import dry_run, hooks, inspection, messages, prompts, wording
 from sot_tui.work.merges.context import MergeFailureReason, MergeStoppedError
 from sot_tui.work.merges.plan import MERGE, REBASE, SQUASH
+from sot_tui.work.merges.vetting import hook_runner
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -32,6 +32,13 @@ class BuiltMergeCommit(NamedTuple):
     used_rerere: bool = False
 
 
+def list_hooks_of_build(plan: MergePlan, options: MergeOptions) -> list[str]:
+    """Return the hooks that run while a merge is built. The others judge the landing's result."""
+    writes_message = plan.is_in_place or plan.will_create_merge_or_squash_commit(options)
+    names = (hooks.PRE_REBASE, *(hooks.MESSAGE_HOOKS if writes_message else ()))
+    return [name for name in plan.hooks_to_run(options) if name in names]
+
+
 def is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
     """Return whether the result is certain to be the branch's own tip, so that nothing needs to be built."""
     if plan.choose_method(options) != MERGE or plan.will_create_merge_or_squash_commit(options):
@@ -44,20 +51,11 @@ def is_plain_fast_forward(plan: MergePlan, options: MergeOptions) -> bool:
     return not plan.is_in_place and not plan.commits.earlier_tips
 
 
-def build_commit_refused_error(
-    plan: MergePlan, folder: str, outcome: CommandExitAndOutput, hook: str | None
-) -> MergeStoppedError:
-    """Return the error for a commit that git would not make in `folder`. `hook` names the hook that refused it."""
-    if hook:
-        prompt = prompts.build_failed_hook_prompt(plan, hook, outcome.output)
-        return MergeStoppedError(
-            MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output
-        )
-    if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
-        message = wording.NO_IDENTITY
-    else:
-        message = "Git refused: " + describe_failure(outcome.output, f"exit {outcome.code}")
-    return MergeStoppedError(MergeFailureReason.REJECTED, message, output=outcome.output)
+def raise_if_unfit(plan: MergePlan, commit: str) -> None:
+    defects = inspection.find_merge_result_defects(plan.source.path, plan.checkout, plan.commits.start, commit)
+    if any(defects):
+        message = wording.describe_merge_result_defects(plan, defects)
+        raise MergeStoppedError(MergeFailureReason.UNFIT, message, prompts.build_fix_defects_prompt(plan, defects))
 
 
 class MergeCommitBuilder:
@@ -67,8 +65,7 @@ class MergeCommitBuilder:
         self._scratch = scratch
         self._plan = plan
         self._options = options
-        self._runs_hooks = bool(plan.hooks_to_run(options))
-        self._no_verify = () if options.hooks else ("--no-verify",)
+        self._hooks = list_hooks_of_build(plan, options)
         self._used_rerere = False
 
     def build(self) -> BuiltMergeCommit:
@@ -123,11 +120,21 @@ class MergeCommitBuilder:
             leaves_squash_to_git = "--squash" in plan.configured_git_merge_options and not options.message
             if not leaves_squash_to_git:
                 args = ("--no-ff", "--file", scratch.write_message_file(message))
+        if args and self._changes_hook_files():  # only a separate commit can be made with the target's hooks
+            args = (*args, "--no-commit")
         self._merge_branch(*args, use_prediction=not is_replayed)
         # A resolution, or `--no-commit` in the branch's mergeOptions, leaves the commit to the user.
         if scratch.read_git_output("rev-parse", "HEAD") == plan.commits.start:
             cleanup = ["--cleanup=strip"] if self._used_rerere else []  # git has listed the conflicts as comments
             self._run_git_commit("--no-edit", *cleanup)
+
+    def _changes_hook_files(self) -> bool:
+        plan = self._plan
+        if not self._hooks:
+            return False
+        versions = (plan.result.tree,) if plan.result.tree else (plan.commits.start, plan.source.head)
+        names = {name for tree in versions for name in git.list_changed_files(plan.checkout, plan.target_tip, tree)}
+        return bool(hook_runner.select_hook_files(plan, names))
 
     def _squash(self) -> None:
         plan = self._plan
@@ -173,15 +180,16 @@ class MergeCommitBuilder:
         if self._stage_resolved_files(plan.result.resolved_files):
             has_new_commits = scratch.read_git_output("rev-parse", "HEAD") != plan.commits.start
             if has_new_commits:
-                self._run_git_commit("--amend", "--no-edit", "--no-verify")
+                self._run_git_commit("--amend", "--no-edit", keeps_message=True)
             else:  # amending would rewrite the target's own commit
-                self._run_git_commit("--reuse-message", plan.source.head, "--no-verify")
+                self._run_git_commit("--reuse-message", plan.source.head, keeps_message=True)
         scratch.run_git_without_hooks("switch", "--quiet", plan.target)
         return True
 
     def _run_git_rebase(self) -> None:
         """Rebase the branch onto the target, going on past each conflict that the plan or rerere has resolved."""
         plan = self._plan
+        scratch = self._scratch
         upstream = [plan.target]
         start = plan.commits.start
         earlier = plan.commits.earlier_tips
@@ -190,12 +198,13 @@ class MergeCommitBuilder:
             parents = (start, *earlier)
             boundary = dry_run.commit_tree(plan.source.path, start, *parents)
             upstream = ["--onto", plan.target, boundary]
-        outcome = self._run_git(
-            "rebase", "--quiet", "--reapply-cherry-picks", *self._no_verify, *upstream, plan.source.branch
-        )
+        if hooks.PRE_REBASE in self._hooks:
+            arguments = (hooks.PRE_REBASE, "--", upstream[-1], plan.source.branch)
+            hook_runner.run_or_raise(scratch, self._hooks, "hook", "run", *arguments)
+        outcome = scratch.run_git_as_user("rebase", "--quiet", "--reapply-cherry-picks", *upstream, plan.source.branch)
         seen_positions = set()
         while outcome.code:
-            position = git.read_output_or_empty(self._scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
+            position = git.read_output_or_empty(scratch.path, "rev-parse", "HEAD", "REBASE_HEAD")
             if position in seen_positions:  # continuing made no progress
                 raise self._build_commit_refused_error(outcome)
             seen_positions.add(position)
@@ -204,7 +213,7 @@ class MergeCommitBuilder:
                 self._stage_resolved_files(unmerged)
             else:
                 self._recover_with_rerere_or_raise(outcome)
-            outcome = self._run_git("rebase", "--continue")
+            outcome = scratch.run_git_as_user("rebase", "--continue")
 
     def _stage_resolved_files(self, paths: Sequence[str]) -> bool:
         """Take these files from the predicted tree, and return whether anything is staged then."""
@@ -220,18 +229,15 @@ class MergeCommitBuilder:
         return tuple(dict.fromkeys(entry.partition("\t")[2] for entry in stages))
 
     def _run_git_merge(self, *args: str) -> None:
-        common = ("--quiet", "--no-stat", "--no-edit", *self._no_verify)
-        outcome = self._run_git("merge", *common, *args, self._plan.source.branch)
+        makes_commit = "--file" in args and "--no-commit" not in args
+        command = ("merge", "--quiet", "--no-stat", "--no-edit", *args, self._plan.source.branch)
+        outcome = hook_runner.run_git_with_hooks(self._scratch, self._hooks if makes_commit else (), *command)
         if outcome.code:
             self._recover_with_rerere_or_raise(outcome)
 
-    def _run_git_commit(self, *args: str) -> None:
-        outcome = self._run_git("commit", "--quiet", *self._no_verify, *args)
-        if outcome.code:
-            raise self._build_commit_refused_error(outcome)
-
-    def _run_git(self, *args: str) -> CommandExitAndOutput:
-        return self._scratch.run_git_with_hooks(*args, show_output=self._runs_hooks)
+    def _run_git_commit(self, *args: str, keeps_message: bool = False) -> None:
+        names = () if keeps_message else self._hooks
+        hook_runner.run_or_raise(self._scratch, names, "commit", "--quiet", *args)
 
     def _recover_with_rerere_or_raise(self, outcome: CommandExitAndOutput) -> None:
         """Stage the conflicts that rerere resolved, after a git command has failed.
@@ -258,26 +264,19 @@ class MergeCommitBuilder:
 
     def _build_commit_refused_error(self, outcome: CommandExitAndOutput) -> MergeStoppedError:
         scratch = self._scratch
-        return build_commit_refused_error(
+        return hook_runner.build_commit_refused_error(
             self._plan, scratch.path, outcome, hooks.read_failed_hook_name(scratch.hooks_folder)
         )
 
     def _validate_unpredicted_merge_commit(self, commit: str) -> list[inspection.ChangedPath]:
         """Check a merge commit whose files differ from what the plan predicted, and return the paths that it changes.
 
-        A hook, a merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit has conflict
-        markers or unpushed submodule commits, or if a rebase would drop changes made in merge commits.
+        A merge option or a rebase can cause the difference. Raises MergeStoppedError if the commit has defects, or
+        if a rebase would drop changes made in merge commits.
         """
         plan = self._plan
-        top = self._plan.source.path
-        changes = inspection.list_changed_paths(top, plan.onto, commit)
-        defects = inspection.find_merge_result_defects(top, plan.checkout, plan.commits.start, commit)
-        if defects.files_with_markers or defects.unreachable_submodules:
-            raise MergeStoppedError(
-                MergeFailureReason.UNFIT,
-                wording.describe_merge_result_defects(plan, defects),
-                prompts.build_fix_defects_prompt(plan, defects),
-            )
+        changes = inspection.list_changed_paths(plan.source.path, plan.onto, commit)
+        raise_if_unfit(plan, commit)
         is_rebase = plan.choose_method(self._options) == REBASE
         if is_rebase and plan.result.tree and self._branch_has_merge_commits():
             message = wording.describe_replay_fault(plan, ReplayFault.DROPS_CHANGES)

@@ -53,6 +53,8 @@ class CommitsToMerge(NamedTuple):
     """As in `BranchComparison`. The branch cannot land with them."""
     boundary: str = ""
     """If there are `earlier_tips`, a commit whose history has all of the branch but its own work."""
+    has_private_history: bool = False
+    """An earlier commit has a private file, or files that a hook has refused."""
 
     @property
     def has_merges(self) -> bool:
@@ -60,10 +62,12 @@ class CommitsToMerge(NamedTuple):
 
     @property
     def must_be_squashed(self) -> bool:
-        """Whether only a squash keeps a snapshot, a dropped commit or a second copy out of the target's history."""
+        """Whether only a squash keeps a snapshot, a dropped commit, a second copy or a secret out of the history."""
+        if self.snapshots or self.has_private_history:
+            return True
         # A branch has a commit twice if it has merged the rebased copy, and that landing was then reset away.
         has_copies = len({(commit.authored_at, commit.subject) for commit in self.own}) < len(self.own)
-        return bool(self.snapshots) or (self.has_merges and (self.has_borrowed or has_copies))
+        return self.has_merges and (self.has_borrowed or has_copies)
 
 
 def select_commits_to_merge(

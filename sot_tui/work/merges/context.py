@@ -25,6 +25,7 @@ class MergeStage(Enum):
     COMMITTING = "committing"
     BUILDING = "merging"
     SETUP = "setting up"
+    HOOKS = "running your git hooks"
     CHECK = "checking"
     RERUN = "failed; running it once more"
     BASE = "failed; trying the base alone"
@@ -40,7 +41,7 @@ class MergeFailureReason(Enum):
 
     CONFLICT = "conflict"
     UNFIT = "unfit"
-    """The result has conflict markers, or a submodule commit that nobody else can get."""
+    """The result has conflict markers, a private file, or a submodule commit that nobody else can get."""
     REJECTED = "rejected"
     """Git refused to make the commit, for example because of a hook or a missing signature."""
     SETUP = "set-up"
@@ -77,6 +78,8 @@ class MergeResult(NamedTuple):
     """The branch of the combined pull request that the work was pushed to."""
     is_offered: bool = False
     """The work is in a server's copy, and lands once the project's own machine has fetched `commit`."""
+    has_refused_files: bool = False
+    """A hook has refused the work's files, as opposed to a message."""
 
 
 class MergeStoppedError(RefusedError):

@@ -1,4 +1,4 @@
-"""Finds the repository's git hooks, and runs those that can reject a commit in the scratch worktree.
+"""Finds the git hooks that a target branch has, and writes the scripts through which git runs them elsewhere.
 
 Hooks that run after a commit, such as `post-commit`, may push or deploy it. So they never run on an unchecked merge,
 only in the user's checkout once the target branch has moved.
@@ -15,15 +15,18 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, project
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
-    from sot_tui.work.merges.inspection import ChangedPath
-
-COMMIT_HOOKS = ("pre-commit", "prepare-commit-msg", "commit-msg")
-MERGE_HOOKS = ("pre-merge-commit", "prepare-commit-msg", "commit-msg")
-REBASE_HOOKS = ("pre-rebase", "prepare-commit-msg")
-_SCRATCH_HOOKS = frozenset((*COMMIT_HOOKS, *MERGE_HOOKS, *REBASE_HOOKS))
-_ALL_HOOKS = (*sorted(_SCRATCH_HOOKS), "post-commit", "post-merge", "post-rewrite")
+PRE_COMMIT = "pre-commit"
+PRE_MERGE_COMMIT = "pre-merge-commit"
+PRE_REBASE = "pre-rebase"
+PREPARE_MESSAGE = "prepare-commit-msg"
+COMMIT_MESSAGE = "commit-msg"
+MESSAGE_HOOKS = (PREPARE_MESSAGE, COMMIT_MESSAGE)
+"""These run while a landing makes a commit, and may edit its message."""
+JUDGING_HOOKS = (PRE_MERGE_COMMIT, PRE_COMMIT, COMMIT_MESSAGE)
+"""These run on the finished result of a landing."""
+_ALL_HOOKS = (PRE_REBASE, PRE_MERGE_COMMIT, PRE_COMMIT, *MESSAGE_HOOKS, "post-commit", "post-merge", "post-rewrite")
 _FAILED_FILE = "failed"
 _WRAPPER_LINE = '{hook} "$@" || {{ code=$?; echo {name} >{failed}; exit $code; }}\n'
 _CONFIGURED_HOOK = re.compile(r"hook\.(.+)\.event")
@@ -35,7 +38,7 @@ class GitHook(NamedTuple):
 
     name: str
     path: str = ""
-    """Relative to the top of the work tree if the hook is tracked, so that the merged version runs, as in git."""
+    """Relative to the top of the work tree if the hook is tracked."""
     command: str = ""
 
     @property
@@ -76,26 +79,17 @@ def _find_configured_hooks(checkout: str, config: Mapping[str, str], event: str)
 
 
 def find_hooks(
-    checkout: str,
-    common: str,
-    config: Mapping[str, str],
-    onto: str,
-    changes: Sequence[ChangedPath],
-    names: Sequence[str] = _ALL_HOOKS,
+    checkout: str, common: str, config: Mapping[str, str], commit: str, names: Sequence[str] = _ALL_HOOKS
 ) -> tuple[GitHook, ...]:
-    """Return the git hooks that `checkout` would have after `changes` are applied to the commit `onto`.
-
-    A merge can add hooks, because `core.hooksPath` may name a folder that git tracks.
-    """
+    """Return the git hooks that `checkout` has at `commit`. `core.hooksPath` may name a folder that git tracks."""
     folder = os.path.expanduser(config.get("core.hookspath", f"{common}/hooks"))
     modes: dict[str, str] = {}
     if not os.path.isabs(folder) and not os.path.normpath(folder).startswith(".."):
         folder = os.path.normpath(folder)
         listing = git.read_nul_separated_output(
-            checkout, "--literal-pathspecs", "ls-tree", "-z", onto, "--", f"{folder}/"
+            checkout, "--literal-pathspecs", "ls-tree", "-z", commit, "--", f"{folder}/"
         )
         modes = {entry.partition("\t")[2]: entry.split()[0] for entry in listing}
-        modes |= {change.name: change.mode for change in changes if change.mode in {"100755", "120000"}}
     hooks = []
     for name in names:
         hooks += _find_configured_hooks(checkout, config, name)
@@ -108,20 +102,14 @@ def find_hooks(
     return tuple(hooks)
 
 
-def write_hook_wrappers(folder: str, hooks: Sequence[GitHook], *, announce: bool = False) -> None:
-    """Create a folder for `core.hooksPath`, with one script per git hook that runs it and records if it fails.
-
-    By default they are for the scratch worktree, and only the hooks that run before a commit are included.
-    With `announce` they are for a real checkout: all hook files are included, and git runs the configured hooks itself.
-    """
+def write_hook_wrappers(folder: str, hooks: Iterable[GitHook]) -> None:
+    """Create a folder for `core.hooksPath`, with one script per git hook that runs it and records if it fails."""
     os.mkdir(folder)
     failed = shlex.quote(f"{folder}/{_FAILED_FILE}")
     scripts: dict[str, str] = {}
     for hook in hooks:
-        is_wanted = bool(hook.path) if announce else hook.name in _SCRATCH_HOOKS
-        if is_wanted:
-            line = _WRAPPER_LINE.format(hook=shlex.join(hook.argv), name=hook.name, failed=failed)
-            scripts[hook.name] = scripts.get(hook.name, "#!/bin/sh\n") + line
+        line = _WRAPPER_LINE.format(hook=shlex.join(hook.argv), name=hook.name, failed=failed)
+        scripts[hook.name] = scripts.get(hook.name, "#!/bin/sh\n") + line
     for name, script in scripts.items():
         with open(f"{folder}/{name}", "wb") as file:
             file.write(os.fsencode(script))

@@ -1,4 +1,4 @@
-"""Finds defects that git would merge without complaint: conflict markers and unpushed submodule commits."""
+"""Finds defects that git would merge without complaint: conflict markers, lost submodule commits, private files."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import re
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git
+from sot_tui.work.merges.vetting.private_files import PrivateFile, WrittenFile, find_private_files
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -29,10 +30,11 @@ class ChangedPath(NamedTuple):
 
 
 class MergeResultDefects(NamedTuple):
-    """The paths at which a merge result has conflict markers or unpushed submodule commits."""
+    """The paths that keep a merge result from landing."""
 
     files_with_markers: tuple[str, ...] = ()
     unreachable_submodules: tuple[str, ...] = ()
+    private_files: tuple[PrivateFile, ...] = ()
 
 
 def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[ChangedPath]:
@@ -55,18 +57,22 @@ def list_changed_paths(folder: str, old: str, new: str, *options: str) -> list[C
 def find_merge_result_defects(
     source: str, checkout: str, onto: str, result: str, changes: Sequence[ChangedPath] = ()
 ) -> MergeResultDefects:
-    """Return the conflict markers and unpushed submodule commits that a merge would introduce.
+    """Return the defects that a merge would introduce.
 
     The merge's `result` is compared with `onto`, the target branch's commit. `source` is the agent's worktree, and
     `checkout` is the user's. `changes` are the paths that differ between the two, if the caller has them.
     """
     changes = changes or list_changed_paths(source, onto, result)
     submodules = [change for change in changes if change.mode == SUBMODULE_MODE]
+    written = [
+        WrittenFile(change.name, change.mode, change.id, is_new=change.old_mode == ABSENT_MODE) for change in changes
+    ]
     return MergeResultDefects(
         _find_conflict_markers(source, onto, result),
         tuple(
             change.name for change in submodules if not _is_submodule_commit_reachable(source, checkout, result, change)
         ),
+        find_private_files(source, checkout, onto, written),
     )
 
 

@@ -1,8 +1,8 @@
-"""Lands tasks together: builds each merge on the one before, checks the result once, and moves the target once.
+"""Lands tasks together: builds each merge on the one before, tries the result once, and moves the target once.
 
-`sot-tui merge` and the merge queue both call `land_tasks`, and differ only in where the plans come from. If the check
-fails, `blame.py` finds the first task at fault, and the others are built and checked again without it. The target moves
-to exactly a commit that was checked, and only if it has not moved since that commit was built.
+`sot-tui merge` and the merge queue both call `land_tasks`, and differ only in where the plans come from. The result is
+tried by the target's hooks and by the check. If either fails, the first task at fault is found, and the others are
+built and tried again without it. The target moves to exactly the commit that passed, unless it has moved meanwhile.
 """
 
 from __future__ import annotations
@@ -16,14 +16,17 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.work import git, offering
 from sot_tui.work.branches import landed, stacked
-from sot_tui.work.merges import locking, moving, order, plan as plans, steps, uncommitted, wording
+from sot_tui.work.merges import hooks, locking, moving, order, plan as plans, steps, uncommitted, wording
 from sot_tui.work.merges.blame import FailingTargetError, LandingChecks
 from sot_tui.work.merges.build import BuiltMergeCommit
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merges.moving import BuiltTask
 from sot_tui.work.merges.records import log_merge_event
+from sot_tui.work.merges.vetting import hook_verdict
+from sot_tui.work.merges.vetting.hook_blame import LandingHooks
 from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.outcomes import recording
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -143,10 +146,13 @@ class _Landing:
         self._heads = [task.plan for task in tasks]
         """For each task, a plan with the commit that its branch should be at."""
         self._failures: dict[int, MergeResult] = {}
+        self._before_commit: dict[int, tuple[MergeTask, str]] = {}
+        """For each task whose files were committed: the task as it was, and the tree that its index had."""
         self._is_rehearsal = False
         self._runs_commands = True
         self._bench = Workbench(context._replace(on_stage=self._report_stage), list(self._heads))
         self._checks = LandingChecks(context, self._bench, is_alone=len(tasks) == 1)
+        self._hooks = LandingHooks(self._bench, self._checks)
 
     def land(self, builds: int) -> list[MergeResult]:
         """Build and check the tasks, move the target, clean up, and return a result for each task."""
@@ -270,6 +276,9 @@ class _Landing:
         log_merge_event(
             self._context, plan.repo.project_path, f"{summary} ({old[:12]}..{new[:12]}){skipped}", succeeded=True
         )
+        edited = [change.name for change in task.built.changes if change.name in self._hooks.edits.names]
+        if edited:
+            summary += f". Your pre-commit hook edited {join_names_with_limit(edited, 3)}"
         if self._checks.first_failure:
             summary += f". The check passed only at its second run. First: {self._checks.first_failure}"
         return MergeResult(ok=True, message=summary, commit=new, previous_commit=old)
@@ -349,18 +358,38 @@ class _Landing:
 
     def _extend_chain(self, chain: list[BuiltTask], waiting: list[int], start: str) -> list[BuiltTask]:
         """Add to a chain that passes those of the tasks `waiting` with which it still does."""
+        positions = [*(task.position for task in chain), *waiting]
+        checked_count = len(chain)
         while True:
-            passed_count = len(chain)
             for position in waiting:
                 chain.extend(self._try_building(position, chain, start))
-            blamed = self._checks.find_culprit(chain, passed_count)
-            if blamed is None:
-                return chain
+            if blamed := self._hooks.find_culprit(chain):
+                self._handle_refusal(chain[blamed[0]].position, blamed[1])
+                checked_count = min(checked_count, blamed[0])
+            else:
+                edited = self._hooks.add_edits(chain)
+                blamed = self._checks.find_culprit(edited, checked_count if edited is chain else 0)
+                if blamed is None:
+                    return edited
+                checked_count = blamed[0]
             culprit, failure = blamed
             self._failures[chain[culprit].position] = failure
             # The later tasks were built on the culprit, so they are built again without it.
-            waiting = waiting[waiting.index(chain[culprit].position) + 1 :]
+            waiting = positions[positions.index(chain[culprit].position) + 1 :]
             del chain[culprit:]
+
+    def _handle_refusal(self, position: int, failure: MergeResult) -> None:
+        """Leave a task that a hook has refused as `git commit` would, and keep its commit out of any history."""
+        if position in self._before_commit:
+            committed = self._heads[position].source
+            task, staged = self._before_commit.pop(position)
+            without_hooks = hooks.list_options_without_hooks(committed.path)
+            uncommitted.take_commit_back(committed, staged, task.plan.uncommitted_files, without_hooks)
+            self._tasks[position] = task
+            self._heads[position] = task.plan
+        plan = self._heads[position]
+        if failure.has_refused_files and plan.commits.own and not self._is_rehearsal:
+            hook_verdict.record_refused_commits(plan.common, [plan.source.head])
 
     def _list_with_predecessors(self, position: int) -> list[int]:
         positions = [position]
@@ -431,7 +460,9 @@ class _Landing:
         if self._is_rehearsal:
             tip = uncommitted.create_preview_commit(plan.source, plan.uncommitted_files, options.commit_message)
             return steps.replan_with_commit(self._context, plan, tip, replaced)
-        tip = steps.commit_uncommitted_files(self._context, plan, options)
+        staged = git.read_output_or_empty(plan.source.path, "write-tree") or plan.source.head
+        tip = steps.commit_uncommitted_files(self._context, self._bench, plan, options)
+        self._before_commit[position] = (self._tasks[position], staged)
         plan = steps.replan_with_commit(self._context, plan, tip, replaced)
         self._heads[position] = plan
         self._tasks[position] = MergeTask(plan, options, commit_count + 1)

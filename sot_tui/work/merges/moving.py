@@ -166,27 +166,21 @@ def predict_commit(plan: MergePlan) -> MergePlan:
 def land_commit(plan: MergePlan, built: BuiltMergeCommit) -> None:
     """Move the branch to the checked commit. An interruption leaves the files staged or committed, never changed."""
     top = plan.source.path
-    edited = _raise_if_files_changed(plan)
+    _raise_if_files_changed(plan)
     on_disk = uncommitted.write_tree(top, plan.uncommitted_files)
-    uncommitted.save_partly_staged_files(plan.source)
-    uncommitted.reset_index(top, built.commit, {*plan.uncommitted_files, *(change.name for change in built.changes)})
-    subject = git.read_output(top, "log", "-1", "--no-show-signature", "--format=%s", built.commit)
-    git.read_output(top, "update-ref", "-m", f"commit: {subject}", f"refs/heads/{plan.target}", built.commit, plan.onto)
+    uncommitted.move_branch_to_commit(plan.source, built.commit, plan.uncommitted_files)
     # As after `git commit`, the files show what a formatting hook did to them.
-    left_out = set(edited) - set(plan.uncommitted_files)
     reformatted = [
         change.name
         for change in inspection.list_changed_paths(top, on_disk, built.commit)
-        if inspection.ABSENT_MODE not in {change.mode, change.old_mode} and change.name not in left_out
+        if inspection.ABSENT_MODE not in {change.mode, change.old_mode}
     ]
     if reformatted:
         git.read_output(top, "checkout-index", "--force", "-z", "--stdin", stdin_data=git.join_with_nul(reformatted))
 
 
-def _raise_if_files_changed(plan: MergePlan) -> tuple[str, ...]:
-    """Return all uncommitted files, provided that the chosen ones are as the user saw them."""
+def _raise_if_files_changed(plan: MergePlan) -> None:
     if uncommitted.fingerprint_files(plan.source.path, plan.uncommitted_files) != plan.uncommitted_fingerprint:
         raise MergeStoppedError(
             MergeFailureReason.BRANCH_CHANGED, "The files have changed since you looked. Look again"
         )
-    return uncommitted.read_uncommitted_files(plan.source.path).names

@@ -46,8 +46,7 @@ class MergeOptions(NamedTuple):
     merge_id: str = ""
     """The caller's own id, by which `records.find_record_of_completed_merge` finds this merge after a crash."""
     subject: str = ""
-    """The planned task in one line. `task` has it in full. Both are published unseen, so they are a `PublicText`."""
-    task: str = ""
+    """The planned task in one line. The plan shows it wherever a commit may get it."""
     agent_folder: str = ""
     """The agent's work folder. The agent list looks up the combined pull request by this folder."""
     is_message_verbatim: bool = False
@@ -69,6 +68,8 @@ class MergePlan(NamedTuple):
     config: Mapping[str, str]
     settings: project.ProjectSettings
     hooks: tuple[hooks.GitHook, ...]
+    target_tip: str
+    """The commit from which tracked hooks are taken. Unlike `onto`, it has no work of the landing's other tasks."""
     commits: CommitsToMerge
     result: dry_run.TrialMergeResult
     changes: tuple[inspection.ChangedPath, ...]
@@ -261,30 +262,22 @@ class MergePlan(NamedTuple):
         # "ours" is the merge strategy, as in `-s ours`.
         return any(word in self.configured_git_merge_options for word in ("--no-ff", "--squash", "ours"))
 
-    @property
-    def _may_git_stop_before_commit(self) -> bool:
-        """Whether `git merge` may not commit by itself, because of conflicts or because it is told not to."""
-        may_conflict = not self.result.tree or self.result.differs_from_git
-        return may_conflict or "--no-commit" in self.configured_git_merge_options
-
     def hooks_to_run(self, options: MergeOptions) -> list[str]:
-        """Return the names of the installed git hooks that will run before the merge result is committed."""
-        names: list[str] = []
-        method = self.choose_method(options)
-        if self.replays_commits(options) and self.commits_behind_target:
-            names += hooks.REBASE_HOOKS
-        if method == MERGE and self.will_create_merge_or_squash_commit(options):
-            names += hooks.MERGE_HOOKS
-        # If git's merge does not commit by itself, we run `git commit` after it, which has hooks of its own.
-        is_more_than_fast_forward = method == MERGE and bool(names)
-        commits_after_merge = is_more_than_fast_forward and self._may_git_stop_before_commit
-        if method == SQUASH or commits_after_merge or self.will_commit_uncommitted_files(options):
-            names += hooks.COMMIT_HOOKS
-        if not options.hooks:
-            # `--no-verify` skips all of these but prepare-commit-msg.
-            names = [name for name in names if name == "prepare-commit-msg"]
-        installed = {hook.name for hook in self.hooks}
-        return [name for name in dict.fromkeys(names) if name in installed]
+        """Return the names of the target's git hooks that run before it moves."""
+        makes_commit = self.will_create_merge_or_squash_commit(options)
+        is_due = {
+            hooks.PRE_REBASE: self.replays_commits(options) and self.commits_behind_target > 0,
+            hooks.PRE_MERGE_COMMIT: makes_commit and self.choose_method(options) == MERGE,
+            hooks.PRE_COMMIT: True,
+            hooks.PREPARE_MESSAGE: makes_commit or self.will_commit_uncommitted_files(options),
+            hooks.COMMIT_MESSAGE: True,
+        }
+        names = [name for name, runs in is_due.items() if runs and self.has_hook(name)]
+        # `--no-verify` skips all but one.
+        return names if options.hooks else [name for name in names if name == hooks.PREPARE_MESSAGE]
+
+    def has_hook(self, *names: str) -> bool:
+        return any(hook.name in names for hook in self.hooks)
 
 
 def read_branch_tip(folder: str, branch: str) -> str:

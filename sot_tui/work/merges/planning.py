@@ -27,6 +27,7 @@ from sot_tui.work.merges import cleanup, dry_run, fast_forward, hooks, inspectio
 from sot_tui.work.merges.commits import CommitsToMerge, select_commits_to_merge
 from sot_tui.work.merges.plan import METHODS, MergePlan, find_repository, read_branch_tip
 from sot_tui.work.merges.upstream import NO_UPSTREAM, UpstreamFetcher
+from sot_tui.work.merges.vetting import hook_verdict, private_files
 from sot_tui.work.pulls.tracking import PullRequestTracker
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 
@@ -59,7 +60,6 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
     clean: bool = True,
     consent: RemovalConsent = NO_CONSENT,
     chosen: Sequence[str] | None = None,
-    omits_left_out: bool = False,
     fetcher: UpstreamFetcher | None = None,
     for_request: bool = False,
 ) -> MergePlan:
@@ -67,7 +67,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
 
     `clean=False` skips the slow check of whether the worktree could be removed afterwards. In the main checkout,
     `chosen` names the uncommitted files that may be committed; by default those that changed since its agent started.
-    `omits_left_out` takes from that default what the user has left out before.
+    That default lacks what the user has left out before.
     Without a `fetcher`, the target is taken as it is, even if its upstream is newer.
     """
     try:
@@ -88,7 +88,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
             rows=tuple(occupant for occupant in present if occupant.row),
         )
         if plan.is_main_checkout:
-            left_out = LeftOutFiles(home.disk, os.environ, plan.source.path).read() if omits_left_out else ()
+            left_out = LeftOutFiles(home.disk, os.environ, plan.source.path).read()
             plan = _choose_files(plan, present, chosen, left_out)
         # This comes after the fingerprint, which then catches every later edit.
         only = plan.uncommitted_files if plan.is_in_place else None
@@ -394,8 +394,9 @@ def plan_merge_of_committed_work(
         checkout=user_checkout,
         config=config,
         settings=settings,
-        hooks=hooks.find_hooks(user_checkout, work_tree.common, config, onto, changes),
-        commits=commits,
+        hooks=hooks.find_hooks(user_checkout, work_tree.common, config, target_tip),
+        target_tip=target_tip,
+        commits=commits._replace(has_private_history=_has_private_history(work_tree, user_checkout, commits)),
         result=result,
         changes=tuple(changes),
         defects=defects,
@@ -408,6 +409,16 @@ def plan_merge_of_committed_work(
         home_machine=copies.find_home_of_branch(work_tree.common, target),
         is_sandboxed=_holds_sandboxed_work(top, all_occupants),
     )
+
+
+def _has_private_history(work_tree: checkout.Checkout, user_checkout: str, commits: CommitsToMerge) -> bool:
+    """The last commit is not looked at, since its files are those of the result, which is inspected and judged."""
+    earlier = [commit.id for commit in commits.own if commit.id != work_tree.head]
+    if not earlier:
+        return False
+    if hook_verdict.select_refused_commits(work_tree.common, earlier):
+        return True
+    return bool(private_files.find_private_files_in_commits(work_tree.top, user_checkout, commits.start, earlier))
 
 
 def _holds_sandboxed_work(top: str, all_occupants: Sequence[AgentOrShellInFolder]) -> bool:

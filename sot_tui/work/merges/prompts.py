@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.commits import OwnCommit
     from sot_tui.work.merges.inspection import MergeResultDefects
     from sot_tui.work.merges.plan import MergePlan
+    from sot_tui.work.merges.vetting.private_files import PrivateFile
 
 RETURN_TO_BRANCH = (
     "Your work is on a detached head, so it cannot be merged. Please put it on your branch, without changing any file."
@@ -154,8 +155,28 @@ def build_restore_reverted_work_prompt(plan: MergePlan) -> str:
     )
 
 
+def build_take_out_private_files_prompt(branch: str, files: Sequence[PrivateFile], fork: str = "") -> str:
+    """With `fork`, the branch is pushed as it is, so its commits since that one must be made again."""
+    listing = _format_file_list([f"{file.name}, {file.cause.replace('your', 'my', 1)}" for file in files])
+    first = f"No commit may keep them, so first run `git reset --soft {fork}`. " if fork else ""
+    return (
+        f"Your branch {branch} has files that must stay on this machine:\n{listing}\n\n{first}"
+        "Please take them out with `git rm --cached`, make git ignore them, and commit. A pattern that ends in a slash "
+        "does not match a link. If the project needs such a file, write one that has no secret and no outside path."
+    )
+
+
+def build_replace_refused_commits_prompt(branch: str, fork: str) -> str:
+    return (
+        f"Your branch {branch} has a commit that my git hook has refused, and a push would publish it. "
+        f"Please run `git reset --soft {fork}` and commit your work again as it is now. Do not push."
+    )
+
+
 def build_fix_defects_prompt(plan: MergePlan, defects: MergeResultDefects) -> str:
-    """Return a prompt that asks the agent to remove conflict markers, or to push the submodule commits it uses."""
+    """Return a prompt that asks the agent to remove private files or conflict markers, or to push a submodule."""
+    if defects.private_files:
+        return build_take_out_private_files_prompt(plan.source.branch, defects.private_files)
     if defects.files_with_markers:
         return (
             f"Your branch {plan.source.branch} adds conflict markers "

@@ -29,7 +29,7 @@ from sot_tui.work.working_copy import disposable
 from sot_tui.work.working_copy.environment import describe_working_copy
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from sot_tui.work.merges.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.merges.plan import MergePlan
@@ -134,6 +134,7 @@ class ScratchWorktree:
         updates = f"delete refs/tags/{branch}\nupdate refs/heads/{branch} {plan.source.head}\n"
         if branch != plan.target:
             self.read_git_output("update-ref", "--stdin", stdin_data=os.fsencode(updates))
+        self._write_head(plan.target)
         self.run_git_without_hooks("reset", "--quiet", "--hard", plan.commits.start)
 
     def recreate(self) -> None:
@@ -182,21 +183,33 @@ class ScratchWorktree:
             cause = describe_failure(output, f"git ended with {code}")
             raise RefusedError(f"The scratch copy {self.path} could not be prepared: {cause}")
 
-    def run_git_with_hooks(self, *args: str, show_output: bool) -> CommandExitAndOutput:
-        """Run git as the user would, with the hooks that can refuse a commit."""
+    def run_git_as_user(
+        self, *args: str, wanted_hooks: Sequence[hooks.GitHook] = (), variables: Mapping[str, str] | None = None
+    ) -> CommandExitAndOutput:
+        """Run git as the user would, but only with `wanted_hooks`. `hook_runner.py` prepares the files for those."""
         import shutil  # noqa: PLC0415  (slow to import)
 
+        delete_path(self.hooks_folder)
+        hooks.write_hook_wrappers(self.hooks_folder, wanted_hooks)
         argv, environ = build_git_command(
             self.path,
             args,
             settings=(f"core.hooksPath={self.hooks_folder}",),
-            extra_env=_NO_DOWNLOADS,
-            inherited=self.command_environ if self.plan.hooks else self._environ,
+            extra_env={**_NO_DOWNLOADS, **(variables or {})},
+            inherited=self.command_environ if wanted_hooks else self._environ,
             as_user=True,
         )
         # The hooks' PATH begins in the scratch worktree, where a branch could have put a `git` of its own.
         argv[0] = shutil.which(argv[0]) or argv[0]
-        return run_cancellable_command(self._context, argv, self.path, environ, show_output=show_output)
+        return run_cancellable_command(self._context, argv, self.path, environ, show_output=bool(wanted_hooks))
+
+    def move_head(self, branch: str, commit: str) -> None:
+        """Put HEAD on `branch` at `commit`. The index and the files stay, so what differs from `commit` is staged."""
+        self.read_git_output("update-ref", f"refs/heads/{branch}", commit)
+        self._write_head(branch)
+
+    def _write_head(self, branch: str) -> None:
+        _write_file(f"{self._git_folder}/HEAD", f"ref: refs/heads/{branch}\n")
 
     def read_git_output(self, *args: str, stdin_data: bytes = b"") -> str:
         """Run git in the scratch worktree and return its output. Raises RefusedError if it fails.
@@ -310,7 +323,7 @@ class ScratchWorktree:
         if "\n" in objects:
             objects = _quote_config_value(objects)
         _write_file(f"{folder}/objects/info/alternates", f"{objects}\n")
-        _write_file(f"{folder}/HEAD", f"ref: refs/heads/{plan.target}\n")
+        self._write_head(plan.target)
         _write_file(f"{folder}/packed-refs", self._format_packed_refs())
         if plan.uses_rerere:
             os.makedirs(f"{plan.common}/rr-cache", exist_ok=True)
@@ -322,7 +335,6 @@ class ScratchWorktree:
             _write_file(f"{folder}/{PATTERNS_FILE}", self._sparse_patterns)
         with suppress(FileNotFoundError), open(f"{plan.common}/shallow", encoding="ascii") as shallow:
             _write_file(f"{folder}/shallow", shallow.read())
-        hooks.write_hook_wrappers(self.hooks_folder, plan.hooks)
         delete_path(f"{self.path}/.git")
         _write_file(f"{self.path}/.git", f"gitdir: {folder}\n")
         self._write_config([])
@@ -358,7 +370,7 @@ class ScratchWorktree:
             is_sparse=bool(self._sparse_patterns),
             tree=_quote_config_value(self.path),
         )
-        # `core.hooksPath` does not govern these hooks. The wrappers run those that may run here.
+        # `core.hooksPath` does not govern these hooks. The wrappers run those that are wanted.
         for name in hooks.list_configured_hook_names(plan.config):
             text += f"[hook {_quote_config_value(name)}]\nenabled = false\n"
         _write_file(f"{self._git_folder}/config", text)

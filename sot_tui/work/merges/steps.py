@@ -12,9 +12,9 @@ from sot_tui.work import git, project, remove_worktree
 from sot_tui.work.branches.operations import read_operation
 from sot_tui.work.decisions import guard
 from sot_tui.work.merges import (
-    build,
     cleanup,
     fast_forward,
+    hooks,
     locking,
     planning,
     target as targets,
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
     from sot_tui.work.merges.context import MergeContext
     from sot_tui.work.merges.plan import MergeOptions, MergePlan
+    from sot_tui.work.merges.workbench import Workbench
 
 _COMMANDS_CHANGED = "The project's commands have changed. Look again"
 
@@ -127,7 +128,7 @@ def raise_if_rejected(context: MergeContext, plan: MergePlan) -> None:
         raise MergeStoppedError(MergeFailureReason.BLOCKED, rejection)
 
 
-def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: MergeOptions) -> str:
+def commit_uncommitted_files(context: MergeContext, bench: Workbench, plan: MergePlan, options: MergeOptions) -> str:
     """Commit the files that the user was shown on the agent's branch, and return the commit.
 
     Raises MergeStoppedError if the files have changed since, an agent is working there, a git operation is under way,
@@ -135,6 +136,17 @@ def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: Me
     """
     source = plan.source
     context.begin_stage(MergeStage.COMMITTING)
+    _raise_if_files_are_in_use(context, plan)
+    commit = bench.commit_files(plan, options)
+    _raise_if_files_are_in_use(context, plan)  # a hook or the set-up may have taken long
+    # The worktree's own hooks may be the work's.
+    without_hooks = hooks.list_options_without_hooks(source.path)
+    uncommitted.move_branch_to_commit(source, commit, plan.uncommitted_files, without_hooks)
+    return commit
+
+
+def _raise_if_files_are_in_use(context: MergeContext, plan: MergePlan) -> None:
+    source = plan.source
     names = plan.uncommitted_files if plan.is_main_checkout else uncommitted.read_uncommitted_files(source.path).names
     if (
         uncommitted.fingerprint_files(source.path, names) != plan.uncommitted_fingerprint
@@ -145,10 +157,6 @@ def commit_uncommitted_files(context: MergeContext, plan: MergePlan, options: Me
         or read_operation(source.path)
     ):
         raise build_branch_changed_error(plan.source.branch)
-    failed = uncommitted.commit_files(context, source, names, options.commit_message, plan.hooks, verify=options.hooks)
-    if failed:
-        raise build.build_commit_refused_error(plan, source.path, failed.outcome, failed.hook)
-    return git.read_output(source.path, "rev-parse", "HEAD")
 
 
 def clears_unchanged_task(plan: MergePlan, options: MergeOptions) -> bool:

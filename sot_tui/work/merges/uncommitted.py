@@ -1,4 +1,4 @@
-"""Lists and commits the files that an agent left uncommitted. A commit that fails leaves its index as it was."""
+"""Lists and commits the files that an agent left uncommitted."""
 
 from __future__ import annotations
 
@@ -9,16 +9,11 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.work import git, remove_worktree
 from sot_tui.work.changes import MAX_FILE_BYTES, MAX_FILES
-from sot_tui.work.git_commands.building import build_git_command
-from sot_tui.work.merges import hooks
-from sot_tui.work.merges.context import run_cancellable_command
 from sot_tui.work.working_copy import disposable
-from sot_tui.work.working_copy.environment import find_working_copy
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
 
-    from sot_tui.work.merges.context import CommandExitAndOutput, MergeContext
     from sot_tui.work.worktrees import Worktree
 
 _VERB_BY_STATUS = dict.fromkeys(("??", "A ", "AM", " A"), "Add") | dict.fromkeys(("D ", " D", "MD"), "Remove")
@@ -34,13 +29,6 @@ class UncommittedFiles(NamedTuple):
     """Whether the index holds a version of some file that is neither in the last commit nor on disk."""
     verb: str = "Update"
     """How a commit message starts: "Add" if all the files are new, "Remove" if all are deleted."""
-
-
-class FailedCommit(NamedTuple):
-    """A failed `git commit`: its exit code and output, and the hook that refused the commit, if any."""
-
-    outcome: CommandExitAndOutput
-    hook: str | None
 
 
 def read_uncommitted_files(top: str) -> UncommittedFiles:
@@ -88,43 +76,20 @@ def save_partly_staged_files(tree: Worktree) -> None:
         remove_worktree.save_commit_as_backup_ref(tree.path, remove_worktree.REFLOG_REFS, tree.branch, saved)
 
 
-def commit_files(
-    context: MergeContext,
-    tree: Worktree,
-    names: Sequence[str],
-    message: str,
-    installed_hooks: Sequence[hooks.GitHook],
-    *,
-    verify: bool,
-) -> FailedCommit | None:
-    """Commit the files `names` in a worktree. Return None on success, or the failure.
-
-    The git hooks in `installed_hooks` run even if the worktree itself does not have them.
-    """
+def move_branch_to_commit(tree: Worktree, commit: str, names: Collection[str], git_options: Sequence[str] = ()) -> None:
+    """Move a checkout's branch to a new commit of its files `names`. An interruption leaves them staged."""
     save_partly_staged_files(tree)
-    with _stage_in_temporary_index(tree.path, names, holds_hooks=True) as index:
-        wrappers = f"{os.path.dirname(index)}/hooks"
-        hooks.write_hook_wrappers(wrappers, installed_hooks, announce=True)
-        args = ["commit", "--quiet", f"--message={message}"]
-        if not verify:
-            args.append("--no-verify")
-        copy = find_working_copy(tree.path) if installed_hooks else None
-        argv, environ = build_git_command(
-            tree.path,
-            args,
-            settings=(f"core.hooksPath={wrappers}",),
-            extra_env={"GIT_INDEX_FILE": index},
-            inherited=copy.build_environment(os.environ) if copy else None,
-            as_user=True,
-        )
-        try:
-            outcome = run_cancellable_command(context, argv, tree.path, environ)
-        finally:
-            # The commit used a temporary index, so the real one must catch up, even after a cancellation.
-            if git.read_output(tree.path, "rev-parse", "HEAD") != tree.head:
-                listing = ("diff-tree", "-r", "-z", "--name-only", tree.head, "HEAD", "--")
-                reset_index(tree.path, "HEAD", {*names, *git.read_nul_separated_output(tree.path, *listing)})
-        return FailedCommit(outcome, hooks.read_failed_hook_name(wrappers)) if outcome.code else None
+    reset_index(tree.path, commit, names, git_options=git_options)
+    subject = git.read_output(tree.path, "log", "-1", "--no-show-signature", "--format=%s", commit)
+    update = ("update-ref", "-m", f"commit: {subject}", f"refs/heads/{tree.branch}", commit, tree.head)
+    git.read_output(tree.path, *git_options, *update)
+
+
+def take_commit_back(tree: Worktree, staged: str, names: Collection[str], git_options: Sequence[str]) -> None:
+    """Undo `move_branch_to_commit`. `tree.head` is that commit, and `staged` is the tree that the index had before."""
+    update = ("update-ref", "-m", "reset: a hook refused it", f"refs/heads/{tree.branch}", f"{tree.head}^", tree.head)
+    git.read_output(tree.path, *git_options, *update)
+    reset_index(tree.path, staged, names, git_options=git_options)
 
 
 def create_preview_commit(tree: Worktree, names: Sequence[str], message: str, *, may_sign: bool = True) -> str:
@@ -162,27 +127,27 @@ def write_tree(top: str, names: Sequence[str]) -> str:
         return git.read_output(top, "write-tree", extra_env={"GIT_INDEX_FILE": index})
 
 
-def reset_index(top: str, commit: str, names: Collection[str], index: str = "") -> None:
+def reset_index(
+    top: str, commit: str, names: Collection[str], index: str = "", git_options: Sequence[str] = ()
+) -> None:
     """Make the index agree with `commit` about the files `names`, and leave its other entries alone."""
     if names:
         args = ("--literal-pathspecs", "reset", "--quiet", "--pathspec-from-file=-", "--pathspec-file-nul", commit)
-        git.read_output(
-            top, *args, stdin_data=git.join_with_nul(names), extra_env={"GIT_INDEX_FILE": index} if index else None
-        )
+        variables = {"GIT_INDEX_FILE": index} if index else None
+        git.read_output(top, *git_options, *args, stdin_data=git.join_with_nul(names), extra_env=variables)
 
 
 @contextmanager
-def _stage_in_temporary_index(top: str, names: Sequence[str], *, holds_hooks: bool = False) -> Iterator[str]:
+def _stage_in_temporary_index(top: str, names: Sequence[str]) -> Iterator[str]:
     """Yield the path of a copy of the index in which exactly the files `names` are staged, as they are on disk.
 
-    With `holds_hooks`, it lies in git's folder, because the system's temporary folder may forbid running programs.
-    Otherwise it stays out of there: `git worktree remove` fails if we write to the folder that it is deleting.
+    It stays out of git's folder: `git worktree remove` fails if we write to the folder that it is deleting.
     """
     import shutil  # noqa: PLC0415  (slow to import)
     from tempfile import TemporaryDirectory  # noqa: PLC0415  (slow to import)
 
     git_folder = git.read_output(top, "rev-parse", "--absolute-git-dir")
-    with TemporaryDirectory(prefix="sot-tui-commit-", dir=git_folder if holds_hooks else None) as folder:
+    with TemporaryDirectory(prefix="sot-tui-commit-") as folder:
         index = f"{folder}/index"
         shutil.copy2(f"{git_folder}/index", index)
         env = {"GIT_INDEX_FILE": index}

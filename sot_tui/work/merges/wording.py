@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.commits import OwnCommit
     from sot_tui.work.merges.inspection import MergeResultDefects
     from sot_tui.work.merges.plan import MergePlan
+    from sot_tui.work.merges.vetting.private_files import PrivateFile
 
 NO_IDENTITY = "Git does not know who you are. Set user.name and user.email with git config"
 _VERBS = {SQUASH: ("Squash", "Squashed", "into"), REBASE: ("Rebase", "Rebased", "onto")}
@@ -252,7 +253,15 @@ def describe_conflict(plan: MergePlan, files: Sequence[str], opponents: Sequence
     return f"{plan.source.branch} {cause}" + (f" in {join_names_with_limit(files, 3)}" if files else "")
 
 
+def describe_private_files(files: Sequence[PrivateFile]) -> str:
+    """Return a phrase such as `.env, a copy of your ignored file`."""
+    more = f", and {pluralize(len(files) - 1, 'more such file')}" if len(files) > 1 else ""
+    return f"{files[0].name}, {files[0].cause}{more}"
+
+
 def describe_merge_result_defects(plan: MergePlan, defects: MergeResultDefects) -> str:
+    if defects.private_files:
+        return f"{plan.source.branch} adds {describe_private_files(defects.private_files)}. That never lands"
     if defects.files_with_markers:
         return f"{plan.source.branch} adds conflict markers to {join_names_with_limit(defects.files_with_markers, 3)}"
     return (
@@ -384,6 +393,7 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
     uncommitted = pluralize(len(plan.uncommitted_files), "uncommitted file")
     files = f"Commits {uncommitted}: {join_names_with_limit(plan.uncommitted_files)}"
     restored = join_names_with_limit(plan.get_version_to_land(options).restored_files)
+    is_not_stacked = bool(version.commits.dropped) or version.commits.has_private_history
     pulls = f"The newer commits of the remote's {plan.target} that it is built on"
     return [
         PlanFact("Bypasses", plan.open_pull_request),
@@ -399,7 +409,7 @@ def _list_merge_summary_fields(plan: MergePlan, options: MergeOptions) -> list[P
             f"{restored}, which {plan.target} has taken out since the task began" if restored else "",
             FactRole.WARNING,
         ),
-        PlanFact("Method" if plan.commits.dropped else "Stacked", _describe_stacking(plan, options)),
+        PlanFact("Method" if is_not_stacked else "Stacked", _describe_stacking(version, options)),
         *(
             PlanFact("Changelog", f"{path}: the entries of both sides are kept", FactRole.SUMMARIZED)
             for path in result.changelogs
@@ -451,6 +461,8 @@ def describe_entangled_commits(branch: str, target: str, commits: Sequence[OwnCo
 
 def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:
     """Say how the merge leaves out commits that the branch only started from ("borrowed" commits), or return ""."""
+    if plan.commits.has_private_history and options.method != SQUASH:
+        return "It is squashed, to leave out earlier commits that have a private file, or that a hook has refused"
     if plan.choose_method(options) != options.method:
         return "It is squashed, to leave out the commits that it only started from"
     if plan.commits.has_borrowed and options.method == MERGE and not plan.commits.dropped:
@@ -481,10 +493,6 @@ def _list_skipped_steps(plan: MergePlan, options: MergeOptions) -> list[str]:
     """Name the check and the installed hooks that will not run, by the user's choice or the method's rules."""
     installed = [hook.name for hook in plan.hooks]
     skipped = list_checks_disabled_by_options(plan, options)
-    commits = plan.will_create_merge_or_squash_commit(options) or plan.will_commit_uncommitted_files(options)
-    commit_hooks = {"pre-commit", "pre-merge-commit", "commit-msg"}.intersection(installed)
-    if not commits and commit_hooks.difference(plan.hooks_to_run(options._replace(hooks=True))):
-        skipped.append(f"commit hooks, as git does in a {'rebase' if options.method == REBASE else 'fast-forward'}")
     if options.method == REBASE and plan.commits_behind_target and "post-rewrite" in installed:
         skipped.append(_format_hook_names(["post-rewrite"]))
     after = ("post-merge", "post-commit") if options.method == SQUASH else ("post-merge",)

@@ -2,23 +2,36 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import NO_TESTS
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.work import git
-from sot_tui.work.merges import dry_run, inspection, locking, passed_trees, relocking
-from sot_tui.work.merges.build import BuiltMergeCommit, MergeCommitBuilder, is_plain_fast_forward
+from sot_tui.work.merges import dry_run, hooks, inspection, locking, passed_trees, prompts, relocking, uncommitted
+from sot_tui.work.merges.build import (
+    BuiltMergeCommit,
+    MergeCommitBuilder,
+    is_plain_fast_forward,
+    list_hooks_of_build,
+    raise_if_unfit,
+)
 from sot_tui.work.merges.checking import ScratchCommands
-from sot_tui.work.merges.context import MergeFailureReason, MergeStage, MergeStoppedError
+from sot_tui.work.merges.context import CommandExitAndOutput, MergeFailureReason, MergeStage, MergeStoppedError
 from sot_tui.work.merges.scratch import ScratchWorktree
+from sot_tui.work.merges.vetting import hook_runner, hook_verdict
+from sot_tui.work.merges.vetting.hook_runner import build_commit_refused_error
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
     from typing import Self
 
     from sot_tui.base.git.check import PassEvidence
     from sot_tui.work.merges.checking import StepOutcome
     from sot_tui.work.merges.context import MergeContext
     from sot_tui.work.merges.plan import MergeOptions, MergePlan
+    from sot_tui.work.merges.vetting.hook_verdict import HookEdits, WholeChange
 
 
 class Workbench:
@@ -38,6 +51,8 @@ class Workbench:
         """The tree on which the set-up last ran: None if it has not run, and "" if its result cannot be reused."""
         self._last_built = ""
         """The commit that is checked out there, if no hook or tool has had the chance to edit its files."""
+        self._judged_messages: set[str] = set()
+        """The commits that were made here, whose messages the `commit-msg` hook need not see again."""
 
     def __enter__(self) -> Self:
         """Return the bench. Nothing is checked out until it is needed."""
@@ -48,59 +63,98 @@ class Workbench:
         self._close()
 
     def build(self, plan: MergePlan, options: MergeOptions, base: tuple[str, str] | None) -> BuiltMergeCommit:
-        """Build a plan's commit. `base` is as in `ScratchCommands`.
-
-        If a hook refuses the commit after an earlier task's set-up, the build is tried once more with a new set-up.
-        """
+        """Build a plan's commit. `base` is as in `ScratchCommands`."""
         if is_plain_fast_forward(plan, options):
             return BuiltMergeCommit(plan.source.head, plan.result.tree, plan.changes)
-        has_earlier_set_up = self._open is not None and bool(plan.settings.setup)
-        try:
+        self._context.begin_stage(MergeStage.BUILDING)
+        with self._closing_on_failure():
             return self._build(plan, options, base)
-        except MergeStoppedError as stopped:
-            self._close()
-            if not (has_earlier_set_up and stopped.result.failure is MergeFailureReason.REJECTED):
-                raise
-        except BaseException:
-            self._close()
-            raise
-        return self.build(plan, options, base)  # the hook may need what this branch adds to the set-up
 
     def _build(self, plan: MergePlan, options: MergeOptions, base: tuple[str, str] | None) -> BuiltMergeCommit:
         """Check out the plan's start, regenerate lock files, prepare what the hooks need, and let git build."""
-        self._context.begin_stage(MergeStage.BUILDING)
         scratch, commands = self._check_out(plan)
-        runs_hooks = bool(plan.hooks_to_run(options))
+        hook_names = list_hooks_of_build(plan, options)
         if plan.result.lock_files:
             plan = relocking.regenerate_lock_files(self._context, scratch, options.method)
             scratch.plan = plan
-        if runs_hooks and self._set_up_tree is None:
-            self._set_up_for_hooks(scratch, commands, base)
+        if hook_names and self._set_up_tree is None:
+            self._set_up_for_hooks(scratch, commands, plan.result.tree, base)
         if any(change.mode == change.old_mode == inspection.SUBMODULE_MODE for change in plan.changes):
             scratch.check_out_submodules()  # git looks into a submodule to merge two of its commits
             if self._set_up_tree:
                 self._set_up_tree = ""
-        is_untouched = not (runs_hooks or plan.result.lock_files) and self._last_built == plan.commits.start
+        is_untouched = not (hook_names or plan.result.lock_files) and self._last_built == plan.commits.start
         built = MergeCommitBuilder(scratch, plan, options).build()
         self._last_built = built.commit if is_untouched else ""
+        if hooks.COMMIT_MESSAGE in hook_names:
+            self._judged_messages.add(built.commit)
         return built
 
+    def commit_files(self, plan: MergePlan, options: MergeOptions) -> str:
+        """Return a commit of a plan's uncommitted files, which is on no branch yet."""
+        source = plan.source
+        hook_names = set(hooks.MESSAGE_HOOKS).intersection(plan.hooks_to_run(options))
+        if not hook_names:
+            try:
+                return uncommitted.create_preview_commit(source, plan.uncommitted_files, options.commit_message)
+            except RefusedError as error:
+                outcome = CommandExitAndOutput(1, [error.message])
+                raise build_commit_refused_error(plan, source.path, outcome, None) from error
+        tree = uncommitted.write_tree(source.path, plan.uncommitted_files)
+        with self._closing_on_failure():
+            scratch, commands = self._check_out(plan)
+            if self._set_up_tree is None:
+                self._set_up_for_hooks(scratch, commands, tree, None)
+            self._last_built = ""
+            scratch.run_git_without_hooks("read-tree", "--reset", "-u", tree)
+            scratch.move_head(source.branch, source.head)
+            message = f"--file={scratch.write_message_file(options.commit_message)}"
+            hook_runner.run_or_raise(scratch, hook_names, "commit", "--quiet", message)
+            commit = scratch.read_git_output("rev-parse", "HEAD")
+            scratch.copy_objects_to_repository(commit)
+        self._judged_messages.add(commit)
+        return commit
+
+    def judge(self, plan: MergePlan, change: WholeChange, base: tuple[str, str] | None) -> HookEdits:
+        """Let the target's hooks judge a change. A refusal is blamed on `plan`."""
+        self._context.begin_stage(MergeStage.HOOKS)
+        with self._closing_on_failure():
+            scratch, commands = self._check_out(plan._replace(commits=plan.commits._replace(start=change.new)))
+            scratch.plan = plan
+            tree = scratch.read_git_output("rev-parse", "HEAD^{tree}")
+            if self._set_up_tree != tree:
+                self._set_up_for_hooks(scratch, commands, tree, base)
+                self._context.begin_stage(MergeStage.HOOKS)
+            self._last_built = ""
+            judged = {*change.judged_messages, *self._judged_messages}
+            return hook_verdict.judge_change(scratch, change._replace(judged_messages=judged))
+
+    def commit_edits(self, plan: MergePlan, change: WholeChange, edits: HookEdits, *, amends: bool) -> BuiltMergeCommit:
+        """Commit what `judge` has just returned."""
+        with self._closing_on_failure():
+            scratch, _ = self._check_out(plan._replace(commits=plan.commits._replace(start=change.new)))
+            scratch.plan = plan
+            commit = hook_verdict.commit_edits(scratch, change, edits, amends=amends)
+            raise_if_unfit(plan, commit)
+            tree = scratch.read_git_output("rev-parse", "HEAD^{tree}")
+        self._judged_messages.add(commit)
+        return BuiltMergeCommit(commit, tree, inspection.list_changed_paths(plan.source.path, plan.onto, commit))
+
     def _set_up_for_hooks(
-        self, scratch: ScratchWorktree, commands: ScratchCommands, base: tuple[str, str] | None
+        self, scratch: ScratchWorktree, commands: ScratchCommands, tree: str, base: tuple[str, str] | None
     ) -> None:
-        """Run the set-up on the files that the merge is predicted to produce, so that git hooks find their tools."""
-        plan = scratch.plan
+        """Run the set-up on the files `tree`, or without one on the present files, so that hooks find their tools."""
         self._set_up_tree = ""
         if scratch.is_confined:  # the hooks have the user's rights, and the last check may have been of rejected work
             scratch.delete_untracked_files(keep_generated=False)
-        if not plan.settings.setup:
+        if not scratch.plan.settings.setup:
             scratch.add_ignored_files_and_submodules()
             return
-        scratch.run_git_without_hooks("read-tree", "--reset", "-u", plan.result.tree or plan.commits.start)
+        scratch.run_git_without_hooks("read-tree", "--reset", "-u", tree or "HEAD")
         commands.set_up(base)
         scratch.run_git_without_hooks("reset", "--quiet", "--hard")
         self._context.begin_stage(MergeStage.BUILDING)
-        self._set_up_tree = plan.result.tree
+        self._set_up_tree = tree
 
     def check(
         self, plan: MergePlan, commit: str, tree: str, base: tuple[str, str] | None, *, once: bool = False
@@ -135,16 +189,23 @@ class Workbench:
         return commands.run_tests(swapped)
 
     def _check_out(self, plan: MergePlan) -> tuple[ScratchWorktree, ScratchCommands]:
-        """Put the scratch worktree at a plan's start. The open one is reused, unless the plan has other hooks."""
-        if self._open and self._open[0].plan.hooks == plan.hooks:
+        """Put the scratch worktree at a plan's start."""
+        if self._open:
             self._open[0].continue_with(plan)
         else:
-            self._close()
             scratch = ScratchWorktree(self._context, plan, self._plans)
             scratch.check_out_target_branch()
             self._open = (scratch, ScratchCommands(self._context, scratch))
             self._last_built = plan.commits.start
         return self._open
+
+    @contextmanager
+    def _closing_on_failure(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:
+            self._close()
+            raise
 
     def _close(self) -> None:
         opened = self._open
@@ -154,12 +215,31 @@ class Workbench:
             opened[1].close()
 
 
-def run_project_check_on_commit(context: MergeContext, plan: MergePlan, commit: str) -> None:
-    """Run the project's set-up and check on one commit in the scratch worktree. Raises MergeStoppedError on failure."""
-    if plan.settings.check:
-        with locking.lock_repository(context, plan.common), Workbench(context) as bench:
-            on_branch = plan._replace(target=plan.source.branch, source=plan.source._replace(head=commit))
-            evidence = bench.check(on_branch, commit, "", (plan.target, plan.commits.fork))
+def judge_finished_commits(context: MergeContext, plan: MergePlan, change: WholeChange) -> None:
+    """Let the hooks judge commits that leave as they are, so a hook's edit is a refusal. The caller holds the lock."""
+    with Workbench(context) as bench:
+        _judge_finished_commits(bench, plan, change)
+
+
+def _judge_finished_commits(bench: Workbench, plan: MergePlan, change: WholeChange) -> None:
+    edited = bench.judge(plan, change, None).names if change.hook_names else ()
+    if edited:
+        problem = f"The pre-commit hook rewrites {join_names_with_limit(edited, 3)}"
+        prompt = prompts.build_failed_hook_prompt(plan, hooks.PRE_COMMIT, [problem])
+        raise MergeStoppedError(
+            MergeFailureReason.REJECTED, f"{problem}, so the commits cannot stay as they are", prompt
+        )
+
+
+def try_branch_before_push(context: MergeContext, plan: MergePlan, change: WholeChange, *, runs_check: bool) -> None:
+    """Run the hooks, the set-up and the check on a branch's own commit. Raises MergeStoppedError on failure."""
+    commit = change.new
+    on_branch = plan._replace(target=plan.source.branch, source=plan.source._replace(head=commit))
+    with locking.lock_repository(context, plan.common), Workbench(context) as bench:
+        _judge_finished_commits(bench, plan, change)
+        if runs_check and plan.settings.check:
+            tree = git.read_output(plan.source.path, "rev-parse", f"{commit}^{{tree}}")
+            evidence = bench.check(on_branch, commit, tree, (plan.target, plan.commits.fork))
             if evidence.has_no_tests:
                 context.on_output(f"\n{NO_TESTS}\n".encode())
             if failure := evidence.first_failure:

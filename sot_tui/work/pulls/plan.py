@@ -13,12 +13,14 @@ from itertools import count
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.pulls.values import DRAFT, MERGED, REVIEW_REQUIRED, GitHubRepository
-from sot_tui.work import checkout as checkouts, gh, git, project, worktrees
+from sot_tui.work import checkout as checkouts, gh, git, ignored_files, project, worktrees
 from sot_tui.work.branches.stray_work import list_stray_work
 from sot_tui.work.conflicts import rebasing
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.decisions.guard import read_clearance, read_rejection
-from sot_tui.work.merges import plan as merge_plans, planning
+from sot_tui.work.merges import hooks, plan as merge_plans, planning, prompts
+from sot_tui.work.merges.vetting import hook_verdict, private_files
+from sot_tui.work.merges.wording import describe_private_files
 from sot_tui.work.pulls import description, matching, push, remotes, tracking
 from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
 from sot_tui.work.pulls.tracking import PullRequestTracker
@@ -46,6 +48,7 @@ class PullRequestStep(Enum):
 
 
 PUSHING_STEPS = frozenset({PullRequestStep.OPEN, PullRequestStep.UPDATE, PullRequestStep.FORCE_UPDATE})
+PUSH_JUDGING_HOOKS = (hooks.PRE_COMMIT, hooks.COMMIT_MESSAGE)
 
 
 class PullRequestPlan(NamedTuple):
@@ -75,7 +78,7 @@ class PullRequestPlan(NamedTuple):
     uncommitted: worktrees.UncommittedFileCounts = worktrees.count_uncommitted_files(b"")
     merge_methods: tuple[str, ...] = ()
     checking: merge_plans.MergePlan | None = None
-    """The local plan whose set-up and check run before a push. None if the project has no check."""
+    """The local plan whose hooks, set-up and check run before a push. None if the project has no check and no hook."""
     removal: merge_plans.MergePlan | None = None
     """The local plan that says what cleaning up would end and remove. None if the step removes nothing."""
     blocker: str = ""
@@ -128,12 +131,12 @@ def plan_pull_request(
     plan = _complete_plan_from_github_reply(plan, layout, reply)
     if plan.step is PullRequestStep.CLEAN_UP:
         return plan_clean_up_after_merge(home, plan, occupants)
-    plan = _obey_decisions(home, plan)
+    plan = _obey_decisions(home, _block_private_commits(plan))
     if plan.blocker:
         return plan
     if plan.step is PullRequestStep.MERGE:
         return plan._replace(removal=_plan_local_merge(home, plan, occupants, clean=True))
-    if plan.step in PUSHING_STEPS and project.read_project_settings(checkout.top).check:
+    if plan.step in PUSHING_STEPS and _has_check_or_hooks(plan):
         plan = plan._replace(checking=_plan_local_merge(home, plan, occupants, clean=False))
     if plan.step is not PullRequestStep.OPEN:
         return plan
@@ -141,6 +144,39 @@ def plan_pull_request(
     return plan._replace(
         text=description.suggest_title_and_body(checkout.top, checkout.branch, own, conversation, plan.template)
     )
+
+
+def _has_check_or_hooks(plan: PullRequestPlan) -> bool:
+    checkout = plan.checkout
+    if project.read_project_settings(checkout.top).check:
+        return True
+    main = ignored_files.find_source_checkout(checkout.top)
+    config = dict(project.read_git_config(main))
+    return bool(hooks.find_hooks(main, checkout.common, config, checkout.base_ref or "HEAD", PUSH_JUDGING_HOOKS))
+
+
+def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
+    """Return `plan`, blocked if any commit that it publishes has a private file, or was refused by a hook."""
+    if plan.blocker or plan.push is None or plan.step not in PUSHING_STEPS:
+        return plan
+    checkout = plan.checkout
+    users_own = () if checkout.base.startswith(worktrees.BRANCH_PREFIX) else plan.inherited
+    commits = [commit.id for commit in plan.push.new_commits if commit.id not in users_own]
+    if not commits:
+        return plan
+    fork = git.read_output_or_empty(checkout.top, "merge-base", checkout.head, checkout.base_ref) or f"{commits[0]}^"
+    main = ignored_files.find_source_checkout(checkout.top)
+    if files := private_files.find_private_files_in_commits(checkout.top, main, fork, commits):
+        return plan._replace(
+            blocker=f"{checkout.branch} would publish {describe_private_files(files)}. That is never pushed",
+            fix_prompt=prompts.build_take_out_private_files_prompt(checkout.branch, files, fork),
+        )
+    if hook_verdict.select_refused_commits(checkout.common, set(commits) - {checkout.head}):
+        return plan._replace(
+            blocker=f"{checkout.branch} would publish an earlier commit that your hook has refused. Squash it first",
+            fix_prompt=prompts.build_replace_refused_commits_prompt(checkout.branch, fork),
+        )
+    return plan
 
 
 def _obey_decisions(home: CommHome, plan: PullRequestPlan) -> PullRequestPlan:

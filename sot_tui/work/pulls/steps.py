@@ -16,12 +16,15 @@ from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merges import cleanup, workbench
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merges.records import log_merge_event
+from sot_tui.work.merges.vetting import hook_verdict
+from sot_tui.work.merges.vetting.hook_verdict import WholeChange
 from sot_tui.work.pulls import description, feedback, opening, push, remotes, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
 from sot_tui.work.pulls.tracking import PullRequestTracker
 
 if TYPE_CHECKING:
     from sot_tui.work.merges.context import MergeContext
+    from sot_tui.work.merges.plan import MergePlan
     from sot_tui.work.pulls.plan import PullRequestPlan
 
 _GH_DECORATION = re.compile(r"^(?:X|GraphQL:|Message:) |, Locations: .*")
@@ -39,7 +42,7 @@ class PullRequestOptions(NamedTuple):
     clean: bool = True
     check: bool = True
     hooks: bool = True
-    """False skips the pre-push hook."""
+    """False skips the commit hooks and the pre-push hook."""
     allow_force: bool = False
     """The user has agreed to replace the commits that the plan lists."""
 
@@ -87,9 +90,9 @@ def _validate_and_run_pull_request_step(
         return MergeResult(ok=False, message=shown.blocker, fix_prompt=wording.build_unblock_pull_request_prompt(shown))
     try:
         _raise_if_options_are_invalid(shown, options)
-        checking = shown.checking if options.check else None
+        checking = shown.checking if options.check or options.hooks else None
         if checking:
-            workbench.run_project_check_on_commit(context, checking, shown.checkout.head)
+            _try_branch(context, shown, checking, options)
         plan = shown
         if checking or not is_fresh:
             plan = plan_pull_request(context.home, shown.folder, context.list_occupants(), shown.into)
@@ -109,6 +112,21 @@ def _validate_and_run_pull_request_step(
         return MergeResult(ok=False, message=refused.message, fix_prompt=prompt, output=tuple(refused.output))
     except (SotError, OSError) as error:
         return MergeResult(ok=False, message=describe_error(error))
+
+
+def _try_branch(context: MergeContext, plan: PullRequestPlan, local: MergePlan, options: PullRequestOptions) -> None:
+    """Run the user's commit hooks and the check on the commit that is to be pushed. Raises MergeStoppedError."""
+    checkout = plan.checkout
+    new_commits = {commit.id for commit in plan.push.new_commits} if plan.push else set()
+    public = [commit.id for commit in plan.commits if commit.id not in new_commits]
+    names = wording.list_commit_hooks(plan) if options.hooks else []
+    change = WholeChange(local.commits.fork, checkout.head, checkout.branch, names, judged_messages=public)
+    try:
+        workbench.try_branch_before_push(context, local, change, runs_check=options.check)
+    except MergeStoppedError as stopped:
+        if stopped.result.has_refused_files:
+            hook_verdict.record_refused_commits(checkout.common, [checkout.head])
+        raise
 
 
 def describe_outdated_plan(plan: PullRequestPlan) -> str:

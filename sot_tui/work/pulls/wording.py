@@ -7,7 +7,7 @@ from sot_tui.base.plurals import pluralize
 from sot_tui.pulls import status_text
 from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merges.wording import WHY_KEPT
-from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
+from sot_tui.work.pulls.plan import PUSH_JUDGING_HOOKS, PUSHING_STEPS, PullRequestStep
 from sot_tui.work.pulls.push import hide_credentials
 
 if TYPE_CHECKING:
@@ -66,14 +66,23 @@ def build_unblock_pull_request_prompt(plan: PullRequestPlan) -> str:
     return plan.fix_prompt or (request if has_leftovers else "")
 
 
+def list_commit_hooks(plan: PullRequestPlan) -> list[str]:
+    """Return the user's hooks that judge the branch before it is pushed."""
+    return [name for name in PUSH_JUDGING_HOOKS if plan.checking and plan.checking.has_hook(name)]
+
+
 def list_pull_request_plan_details(
-    plan: PullRequestPlan, *, check: bool = True, clean: bool = True
+    plan: PullRequestPlan, *, check: bool = True, clean: bool = True, hooks: bool = True
 ) -> list[tuple[str, str]]:
     """Describe a pull request plan for the user, as (label, text) pairs. Every commit to be pushed is listed."""
     pull = plan.pull
     details: list[tuple[str, str]] = []
-    if plan.checking and check:
-        details += [("Set-up", plan.checking.settings.setup), ("Check", plan.checking.settings.check)]
+    if plan.checking:
+        settings = plan.checking.settings
+        check_command = settings.check if check else ""
+        hook_names = ", ".join(list_commit_hooks(plan) if hooks else ())
+        setup = settings.setup if check_command or hook_names else ""
+        details += [("Set-up", setup), ("Check", check_command), ("Hooks", hook_names)]
     if pull:
         label = "Earlier" if plan.step is PullRequestStep.OPEN else "Status"
         details += [(label, status_text.describe_pull_request(pull)), ("", pull.url), ("", pull.omitted)]

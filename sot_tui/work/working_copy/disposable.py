@@ -23,6 +23,8 @@ RECORD_FILE = "sot-tui-brought"
 OWN_BUILD_FOLDER = ".sot-tui-build"
 """Takes the builds of a project that has no ignored folder for them."""
 _WHOLE_FOLDER = "folder"
+_CONTENT_HASH = re.compile(r"[0-9a-f]{64}")
+"""The signature of a copied file."""
 _CACHE = re.compile(
     r"(?:^|/)(?:(?:__pycache__|\.(?:pytest|mypy|ruff)_cache|\.(?:turbo|nx)/cache|\.nx/workspace-data"
     rf"|{re.escape(OWN_BUILD_FOLDER)})/|(?:\.DS_Store|\.eslintcache|\.coverage)$)"
@@ -87,6 +89,11 @@ def read_record(git_folder: str) -> dict[str, str]:
         entries = (entry.partition(" ") for entry in os.fsdecode(record.read()).split("\0") if entry)
         return {name: signature for signature, _, name in entries}
     return {}
+
+
+def list_copied_names(git_folder: str) -> set[str]:
+    """Return the files that were copied into a worktree, even if they have changed since."""
+    return {name for name, signature in read_record(git_folder).items() if _CONTENT_HASH.fullmatch(signature)}
 
 
 def is_cache(top: str, name: str) -> bool:

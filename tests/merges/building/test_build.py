@@ -2,12 +2,12 @@
 
 import pytest
 
-from sot_tui.work.merges import hooks, inspection
+from sot_tui.work.merges import hooks
 from sot_tui.work.merges.build import is_plain_fast_forward
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.workbench import Workbench
-from tests.merges.prepared import MARKERS, catch_stop, with_commits
+from tests.merges.prepared import catch_stop, with_commits
 
 pytestmark = pytest.mark.guard
 
@@ -57,28 +57,6 @@ def test_planned_commit_is_merged_even_if_the_branch_has_moved_or_a_tag_has_its_
         built = build(bench, plan, method)
         assert (repo.files(built.commit), list_parents(repo, built.commit)) == (["a", "m"], parents)
     assert repo.files(build(bench, other, "squash").commit) == ["b", "m"]
-
-
-@pytest.mark.parametrize(
-    ("hook", "method"), [("pre-commit", "squash"), ("pre-merge-commit", "merge"), ("pre-rebase", "rebase")]
-)
-def test_refusing_hook_is_named_and_only_no_verify_skips_it(repo, bench, hook, method):
-    main = repo.create_commit("main", "main")
-    repo.install_hook(hook, f"touch left; test -e key.o && echo copied >>{repo.log}; exit 1")
-    repo.install_hook("post-commit", f"echo deployed >>{repo.log}")
-    repo.write(repo.main, {"key.o": ""})
-    repo.configure(copy="key.o")
-    plan = with_commits(repo.planned(), start=main, behind=1)._replace(onto=main)
-    result = catch_stop(build, bench, plan, method)
-    assert (result.failure, result.message) == (REJECTED, f"The {hook} hook refused the commit")
-    assert repo.files(build(bench, plan, method, hooks=False).commit) == ["a"]
-    assert repo.read_log() == ["copied"]
-
-
-def test_build_is_refused_if_a_hook_adds_conflict_markers(repo, bench):
-    build(bench, repo.planned(), "squash")  # the hook is new since
-    repo.install_hook("pre-commit", f"echo '{MARKERS}' >a; git add a")
-    assert catch_stop(build, bench, repo.planned(), "squash").failure is MergeFailureReason.UNFIT
 
 
 def test_build_error_gives_the_cause_when_git_refuses(repo, bench, monkeypatch):
@@ -169,17 +147,6 @@ def test_rebase_continues_past_a_changelog_conflict_unless_git_cannot_commit(rep
     repo.configure("gpg", program="false")
     plan = plan._replace(config={**plan.config, "rerere.enabled": "true"})
     assert catch_stop(build, bench, plan, "rebase").failure is REJECTED
-
-
-def test_merged_versions_of_tracked_hooks_run(repo):
-    repo.write(repo.main, {"hooks/pre-commit": "", "hooks/pre-rebase": ""})
-    (repo.main / "hooks/pre-commit").chmod(0o755)
-    added = inspection.ChangedPath("hooks/commit-msg", "000000", "100755", "", "")
-    found = hooks.find_hooks(str(repo.main), "", {"core.hookspath": "hooks"}, repo.commit(repo.main, {}, "x"), [added])
-    assert {hook.name: hook.path for hook in found} == {
-        "commit-msg": "./hooks/commit-msg",
-        "pre-commit": "./hooks/pre-commit",
-    }
 
 
 def test_hook_with_spaces_in_its_path_can_still_refuse(repo):

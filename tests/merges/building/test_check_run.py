@@ -8,9 +8,10 @@ from sot_tui.work.merges import workbench
 from sot_tui.work.merges.context import MergeFailureReason, MergeStage
 from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.merges.scratch import ScratchWorktree
+from sot_tui.work.merges.vetting.hook_verdict import WholeChange
 from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.remove_worktree import RemovalConsent
-from tests.merges.prepared import catch_stop, raising, with_commits
+from tests.merges.prepared import build_task, catch_stop, raising, with_commits
 
 pytestmark = pytest.mark.guard
 
@@ -73,7 +74,8 @@ def test_check_does_not_pass_if_the_setup_of_its_second_run_fails(repo):
 
 
 def test_user_is_told_if_a_check_before_a_push_passes_only_on_its_second_run(repo):
-    workbench.run_project_check_on_commit(repo.context, plan_with(repo, check=fail_once(repo)), repo.head())
+    change = WholeChange(repo.base, repo.head(), "wt/a", hook_names=())
+    workbench.try_branch_before_push(repo.context, plan_with(repo, check=fail_once(repo)), change, runs_check=True)
     assert b"passed only at its second run" in b"".join(repo.printed)
 
 
@@ -153,7 +155,7 @@ def test_check_sees_only_its_own_commit_after_a_later_task_was_built_or_checked(
 
 
 def test_teardown_runs_at_once_if_the_build_fails_after_the_setup(repo, monkeypatch):
-    repo.install_hook("pre-merge-commit", ":")
+    repo.install_hook("commit-msg", ":")
     monkeypatch.setattr(ScratchWorktree, "copy_objects_to_repository", raising(OSError("The disk is full")))
     with Workbench(repo.context) as bench:
         with pytest.raises(OSError, match="disk is full"):
@@ -161,19 +163,15 @@ def test_teardown_runs_at_once_if_the_build_fails_after_the_setup(repo, monkeypa
         assert repo.read_log() == ["setup", "teardown"]
 
 
-def test_hook_finds_what_the_setup_of_its_branch_installs(repo):
-    repo.install_hook("pre-commit", "for name in a b; do test ! -e $name || test -e $name.o || exit 1; done")
+def test_hook_and_check_share_one_setup_of_all_the_tasks(repo):
+    repo.install_hook("pre-commit", "test -e a.o && test -e b.o")
     setup = "for name in a b; do test ! -e $name || touch $name.o; done"
-    with Workbench(repo.context) as bench:
-        for name in "ab":
-            assert repo.files(bench.build(plan_with(repo, name, setup=setup), SQUASH, None).commit) == [name]
-    repo.install_hook("pre-commit", "exit 1")
-    with Workbench(repo.context) as bench:
-        assert catch_stop(bench.build, plan_with(repo, setup=":"), SQUASH, None).failure is MergeFailureReason.REJECTED
-    assert repo.read_log() == ["setup"] * 3
+    repo.configure(setup=f"echo setup >>{repo.log}; {setup}", check=f"echo check >>{repo.log}")
+    assert all(result.ok for result in repo.land(*(build_task(repo.planned(name)) for name in "ab")))
+    assert repo.read_log() == ["setup", "check"]
 
 
 def test_build_stops_if_cancelled_before_or_while_git_runs(repo):
-    repo.install_hook("pre-commit", f"echo hook >>{repo.log}")
+    repo.install_hook("commit-msg", f"echo hook >>{repo.log}")
     with Workbench(repo.context._replace(is_cancelled=repo.log.exists)) as bench:
         assert catch_stop(bench.build, repo.planned(), SQUASH, None).failure is MergeFailureReason.CANCELLED

@@ -31,7 +31,6 @@ TRAILERS = ["", "Signed-off-by: A <a@b>", "Co-authored-by: Bo <bo@b>\nFixes: a b
 HOOKS = {
     "no secrets": (("pre-commit", "pre-merge-commit"), "! git diff --cached | grep -q '^+SECRET'"),
     "never on main": (("pre-commit",), '[ "$(git branch --show-current)" != main ]'),
-    "formatter": (("pre-commit",), "echo formatted >stamp; git add stamp"),
     "change id": (("commit-msg",), 'git interpret-trailers --in-place --trailer "Change-Id: I1" "$1"'),
     "source": (("prepare-commit-msg",), 'git interpret-trailers --in-place --trailer "Source: $2" "$1"'),
     "no merges": (("pre-merge-commit",), "exit 1"),
@@ -120,7 +119,8 @@ def merge_with_plain_git(folder, method):
             printf 'Squash\\n\\n'
             git log --reverse --no-merges --format='%(trailers)' main..work | awk 'NF && !n[$0]++'
             } | git commit -F -; }""",
-        "rebase": """{ git rebase main work || { resolved && git rebase --continue; }; } &&
+        "rebase": """rm -f .git/hooks/prepare-commit-msg .husky/_/prepare-commit-msg  # copied messages stay as they are
+            { git rebase main work || { resolved && git rebase --continue; }; } &&
             git switch main && git merge --ff-only work""",
     }
     return shell(folder, resolved + scripts[method], check=False) is not None
@@ -140,6 +140,8 @@ def compare_with_git(key, drawn):
         shell(plain, "git update-index -q --refresh")
         before = describe_result(main)
         accepted = merge_with_plain_git(plain, drawn["method"])
+        if accepted and "no secrets" in drawn["hooks"]:  # git asks no hook at a fast-forward or a rebase
+            accepted = shell(plain, "! git grep -q ^SECRET main", check=False) is not None
         home = get_current_comm_home()
         plan = planning.plan_merge(home, f"{folder}/work", [], clean=False)
         context = MergeContext(home, list, lambda _: None, lambda _: None)
@@ -165,7 +167,7 @@ SHARED = {"suppress_health_check": list(HealthCheck), "database": None}
 @settings(phases=[Phase.explicit], **SHARED)
 @given(CASES)
 @example(case("merge", 4, 5, 11, signed=True, hooks=["change id"]))
-@example(case("squash", 0, 5, hooks=["formatter", "change id"]))
+@example(case("squash", 0, 5, hooks=["no secrets", "change id"]))
 @example(case("rebase", 5, hooks=["source"]))
 def test_each_method_equals_plain_git_with_hooks_and_settings(key, drawn):
     compare_with_git(key, drawn)

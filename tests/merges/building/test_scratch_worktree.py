@@ -103,23 +103,23 @@ def test_hooks_that_need_the_set_up_or_announce_a_commit_each_run_at_the_right_t
     write_hook(project, "pre-commit", "true", "hooks.o")
     project.agent("b")
     write_hook(project, "commit-msg", "echo needs a ticket; exit 1", "hooks.o")
-    assert "; commit hooks, as git does in a fast-forward" in project.merge("b", "--dry-run", "--no-check")
+    assert "The commit-msg hook refused" in project.merge("b", "--dry-run", "--no-check", code=1)
     assert "The commit-msg hook refused" in project.merge("b", "--squash", "--dry-run", code=1)
     assert execute(project, "b", method="squash").fix_prompt.endswith("> needs a ticket")
     assert "the pre-commit, commit-msg hooks" in project.merge("b", "--squash", "--no-verify", "--no-check")
 
 
 @pytest.mark.e2e
-def test_checkout_specific_settings_and_tracked_hooks_apply_to_the_merge(project, tmp_path):
+def test_checkout_specific_settings_and_the_targets_tracked_hooks_apply_to_the_merge(project, tmp_path):
     project.write(tmp_path, {"extra": "[merge]\nff = false\n"})
     project.git("config", "--global", f"includeIf.gitdir:{project.work}/.git.path", str(tmp_path / "extra"))
-    write_hook(project, "commit-msg", "exit 1", "tracked")
+    write_hook(project, "commit-msg", """echo "by main's hook" >"$1" """, "tracked")
     project.commit("hook")
-    project.agent("a", {"tracked/commit-msg": '#!/bin/sh\necho "by the merged hook" >"$1"\n'})
+    project.agent("a", {"tracked/commit-msg": "#!/bin/sh\nexit 1\n"})
     project.git("config", "core.hooksPath", "tracked")
     project.git("tag", "wt/a", "main")
     project.merge("a")
-    assert project.git("log", "-1", "--merges", "--format=%s") == "by the merged hook\n"
+    assert project.git("log", "-1", "--merges", "--format=%s") == "by main's hook\n"
 
 
 @pytest.mark.e2e
@@ -152,7 +152,7 @@ def test_merge_waits_for_a_running_or_killed_one_and_builds_on_it(project, tmp_p
     for name in "abc":
         project.agent(name)
     os.mkfifo(tmp_path / "gate")
-    project.git("config", "sot-tui.check", f"test -e b || {{ echo started; cat {tmp_path}/gate; }}")
+    project.set_command("check", f"test -e b || {{ echo started; cat {tmp_path}/gate; }}")
     for name, outcome in (("c", "killed"), ("a", "released")):
         with project.box.start("merge", f"@{name}") as first, (tmp_path / "gate").open("wb", buffering=0) as gate:
             stages = []
@@ -248,7 +248,7 @@ def test_committing_leftovers_keeps_the_index_on_refusal_and_saves_staged_text(p
     assert unseen.failure is MergeFailureReason.BRANCH_CHANGED
 
     assert "Removed its worktree" in project.merge("a", "--commit-message", "Finish")
-    assert project.git("log", "--format=%s", "main^2").splitlines() == ["Finish", "Write a", "one"]
+    assert project.git("show", "main:a", "main:dir/new") == "finaledited after the plan was shown"
     assert "+staged" in project.git("log", "-p", "--glob=refs/sot-tui/reflog")
 
 
@@ -320,10 +320,10 @@ def test_merge_with_piped_output_asks_the_user_and_logs_who_merged(project):
     os.close(ours)
     os.close(theirs)
     project.git("config", "sot-tui.check", "false")
-    assert project.box.run("merge", "@a", "--no-check", real=True, env=project.box.env | {"CLAUDECODE": "1"})[0] == 0
+    assert project.box.run("merge", "@a", "--no-check", real=True)[0] == 0
     with open(paths.events_log_path(project.box.env), encoding="utf-8") as log:
         (line,) = log
-    assert " merge asked by an agent or script (pid " in line
+    assert " merge asked by the user (pid " in line
     assert "Merged wt/a into main (" in line
     assert line.endswith("skipping the check\n")
 
@@ -450,4 +450,4 @@ def test_reused_scratch_worktree_empties_submodules_without_following_links(repo
 def test_only_new_conflict_markers_are_defects_in_a_file_that_had_some_before(repo):
     old = repo.commit(repo.a, {"docs": MARKERS * 2, ".gitattributes": "wide conflict-marker-size=9\n"})
     new = repo.commit(repo.a, {"docs": MARKERS, "code": MARKERS, "wide": ">>>>>>>>> main\n"})
-    assert inspection.find_merge_result_defects(str(repo.a), str(repo.main), old, new) == (("code", "wide"), ())
+    assert inspection.find_merge_result_defects(str(repo.a), str(repo.main), old, new) == (("code", "wide"), (), ())

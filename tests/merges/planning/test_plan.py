@@ -77,7 +77,7 @@ def test_plan_facts_say_what_the_merge_runs_skips_or_removes(repo, plan):
         (loose, COMMIT, "First", "loose"),
         (plan._replace(result=CONFLICTING._replace(conflicts=("code",))), MERGE, "Conflicts", "code"),
         (with_commits(plan, snapshots=(("1", "wt/b"),)), MERGE, "Stacked", "It is squashed"),
-        (with_hooks(plan, "pre-commit"), MERGE, "Skips", "commit hooks"),
+        (with_hooks(plan, "pre-commit"), MERGE, "Hooks", "pre-commit"),
         (with_hooks(plan, "post-merge")._replace(target_folder=""), MERGE, "Skips", "post-merge"),
     ):
         assert words in dict(wording.list_merge_plan_details(shown, options)).get(label, ""), label

@@ -4,10 +4,13 @@ import re
 
 import pytest
 
+from sot_tui.base.git.ref_storage import has_ref_files
 from sot_tui.work import changes, conflict_forecast
+from sot_tui.work.branches import base_branch
 from sot_tui.work.merges import landing, planning, undo, wording
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.merges.plan import MergeOptions
+from sot_tui.work.worktrees import WorktreeOrigin
 from tests.merges.prepared import build_task
 from tests.support.programs import skip_for_missing
 
@@ -84,6 +87,54 @@ def test_merge_of_main_stands_in_for_expired_reflogs(repo):
     take_keys_out(repo)
     repo.git("reflog", "expire", "--expire=now", "--all")
     assert_only_tax_lands(repo, tax)
+
+
+def purge(repo):
+    repo.git("reflog", "expire", "--expire=now", "--all")
+    repo.git("gc", "--quiet", "--prune=now")
+
+
+@pytest.mark.parametrize("is_reworded", [True, False])
+@pytest.mark.parametrize("catching_up", ["rebase", "fast-forward"])
+def test_commit_that_a_task_caught_up_with_stays_out_after_a_purge(repo, catching_up, is_reworded):
+    tax = repo.tree("tax")
+    repo.git("worktree", "add", "--quiet", "-b", "wt/tax", tax, "main")
+    origin = WorktreeOrigin("main", repo.base)
+    base_branch.write_worktree_origin(str(repo.git_folder / "worktrees/alpha-wt-tax"), origin)
+    repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    if catching_up == "fast-forward":
+        repo.git("merge", "--quiet", "main", at=tax)
+    repo.commit(tax, {"tax": "1\n"})
+    repo.git("rebase", "--quiet", "main", at=tax)
+    if not has_ref_files(repo.git_folder):  # reftable has no file to link, so the reflog must have been seen
+        list_diff(tax)
+    take_keys_out(repo)
+    if is_reworded:
+        repo.git("commit", "--quiet", "--amend", "--message=Add only the rates")
+    purge(repo)
+    assert_only_tax_lands(repo, tax)
+
+
+def test_amended_commit_is_known_by_its_new_form_if_nothing_was_kept(repo):
+    tax = start_task(repo, "tax", repo.base)
+    (repo.git_folder / "worktrees/alpha-wt-tax/sot-tui-worktree").unlink()
+    repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    repo.git("rebase", "--quiet", "main", at=tax)
+    take_keys_out(repo)
+    purge(repo)
+    assert_only_tax_lands(repo, tax)
+
+
+def test_own_commits_all_land_after_a_purge(repo):
+    tax = start_task(repo, "tax", repo.base)
+    repo.commit(tax, {"more": "1\n"})
+    repo.git("reset", "--quiet", "--hard", "HEAD", at=tax)
+    repo.commit(repo.main, {"rates": "2\n"})
+    repo.git("rebase", "--quiet", "main", at=tax)
+    list_diff(tax)
+    purge(repo)
+    assert land(repo, tax).ok
+    assert repo.files() == ["more", "rates", "tax"]
 
 
 def test_worktree_that_was_made_by_hand(repo, tax):

@@ -39,14 +39,6 @@ def _quote(setting: str) -> str:
     return f"`{sanitize_line(setting, _SETTING_CHARS)}`" if setting else "empty"
 
 
-def warn_of_hooks(machine: str, names: list[str]) -> PlanWarning:
-    if len(names) == 1:
-        problem = f"Your git hook {names[0]} does not check the commits from {machine}, either there or here"
-    else:
-        problem = f"Your git hooks {', '.join(names)} do not check the commits from {machine}, either there or here"
-    return PlanWarning(WEAKER.topic, problem, "Have the project's check run the same, or install the hook in the copy")
-
-
 def describe_lacking_files(machine: str, names: str) -> str:
     """For a landing. A plan warns of these files with the other secrets."""
     return f"The check on {machine} runs without {names}"

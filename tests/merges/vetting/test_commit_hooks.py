@@ -1,0 +1,203 @@
+"""The target's commit hooks judge each landing once, on its whole change, however its commits were made."""
+
+import pytest
+
+from sot_tui.work.merges import landing, wording
+from sot_tui.work.merges.context import MergeFailureReason
+from sot_tui.work.merges.plan import MergeOptions
+from tests.merges.prepared import MARKERS, build_task
+
+pytestmark = pytest.mark.guard
+
+REJECTED = MergeFailureReason.REJECTED
+REFUSE_KEYS = "! git diff --cached | grep -q '^+.*walrus'"
+FORMAT = "for name in $(git diff --cached --name-only); do echo formatted >>$name; git add $name; done"
+
+
+def land(repo, names="a", method="merge", **options):
+    return repo.land(*(build_task(repo.plan(repo.tree(name)), method, **options) for name in names))
+
+
+def commit_programs(repo, folder, files):
+    repo.write(folder, files)
+    for name, text in files.items():
+        if text and text.startswith("#!"):
+            (folder / name).chmod(0o755)
+    return repo.commit(folder, {}, "Change the hooks")
+
+
+@pytest.mark.parametrize("method", ["merge", "squash", "rebase"])
+def test_key_that_was_committed_without_hooks_is_refused_unless_the_user_skips_them(repo, method):
+    repo.git("reset", "--soft", repo.base, at=repo.a)
+    repo.commit(repo.a, {"deploy": "walrus\n"})
+    repo.install_hook("pre-commit", REFUSE_KEYS)
+    (result,) = land(repo, method=method)
+    assert (result.failure, result.message) == (REJECTED, "The pre-commit hook refused the commit")
+    assert "pre-commit hook refuses your work" in result.fix_prompt
+    assert repo.tip() == repo.base
+    assert land(repo, method=method, hooks=False)[0].ok
+
+
+def test_hook_runs_once_for_all_tasks_and_their_uncommitted_files(repo):
+    repo.write(repo.b, {"loose": "\n"})
+    repo.install_hook("pre-commit", f"git diff --cached --name-only | paste -sd+ - >>{repo.log}")
+    assert all(result.ok for result in land(repo, "ab", commit_message="Rest"))
+    assert repo.read_log() == ["a+b+loose"]
+
+
+@pytest.mark.parametrize(("culprit", "landed"), [("a", ["b"]), ("b", ["a"])])
+def test_refused_files_stay_uncommitted_and_the_other_task_lands(repo, culprit, landed):
+    folder = repo.tree(culprit)
+    repo.write(folder, {"deploy": "walrus\n", "one": "staged\n"})
+    repo.git("add", "one", at=folder)
+    before = repo.git("status", "--porcelain", at=folder)
+    repo.install_hook("pre-commit", REFUSE_KEYS)
+    results = land(repo, "ab", commit_message="Rest")
+    assert [result.failure for result in results] == [REJECTED if name == culprit else None for name in "ab"]
+    assert repo.files() == landed
+    assert repo.tip(f"wt/{culprit}") == repo.head(culprit)
+    assert repo.git("status", "--porcelain", at=folder) == before
+
+
+def test_refused_commit_stays_out_of_the_history_once_a_later_one_has_removed_the_key(repo):
+    repo.commit(repo.a, {"deploy": "walrus\n"})
+    repo.install_hook("pre-commit", REFUSE_KEYS)
+    assert not land(repo)[0].ok
+    repo.commit(repo.a, {"deploy": "from the environment\n"})
+    details = dict(wording.list_merge_plan_details(repo.plan(repo.a), MergeOptions("merge")))
+    assert "a hook has refused" in details["Method"]
+    assert land(repo)[0].ok
+    assert repo.files() == ["a", "deploy"]
+    assert "walrus" not in repo.git("log", "--patch", "main")
+
+
+def test_branch_keeps_its_commits_if_the_hook_passes_at_the_next_attempt(repo):
+    head = repo.commit(repo.a, {"more": "\n"})
+    repo.install_hook("pre-commit", f"test -e {repo.log} || {{ touch {repo.log}; false; }}")
+    assert not land(repo)[0].ok
+    assert land(repo)[0].ok
+    assert repo.tip("main^2") == head
+
+
+def test_dry_run_changes_nothing_for_the_next_landing(repo):
+    repo.install_hook("pre-commit", "! git diff --cached | grep -q '^+a'")
+    assert not landing.rehearse_tasks(repo.context, [build_task(repo.plan(repo.a))])[0].ok
+    repo.commit(repo.a, {"a": "fixed\n"})
+    assert not repo.plan(repo.a).commits.has_private_history
+
+
+SCAN = f"#!/bin/sh\n{REFUSE_KEYS}\n"
+AGREE = "#!/bin/sh\n"
+
+
+@pytest.mark.parametrize(
+    ("own_files", "disarming"),
+    [
+        ({"gates/pre-commit": SCAN}, {"gates/pre-commit": AGREE}),
+        ({"gates/pre-commit": SCAN}, {"gates/pre-commit": None}),
+        ({"gates/pre-commit": "#!/bin/sh\n./tools/scan\n", "tools/scan": SCAN}, {"tools/scan": AGREE}),
+        ({"gates/pre-commit": "#!/bin/sh\nsh first.sh\n", "first.sh": "sh scan\n", "scan": REFUSE_KEYS}, {"scan": ""}),
+        (
+            {"gates/pre-commit": "#!/bin/sh\ngit diff --quiet && eval $(cat lefthook.yml)\n", "lefthook.yml": "false"},
+            {"lefthook.yml": "true"},
+        ),
+    ],
+)
+def test_work_cannot_disarm_the_hook_that_judges_it(repo, own_files, disarming):
+    commit_programs(repo, repo.main, own_files)
+    repo.git("merge", "--quiet", "--no-edit", "main", at=repo.a)
+    commit_programs(repo, repo.a, disarming)
+    repo.commit(repo.b, {"deploy": "walrus\n"})
+    repo.configure("core", hooksPath="gates")
+    assert land(repo, "ab")[1].failure is REJECTED
+    assert "deploy" not in repo.files()
+
+
+def test_change_to_a_hook_lands_and_is_judged_but_does_not_run(repo):
+    hooks = {
+        "gates/pre-commit": f"#!/bin/sh\ngit diff --quiet && git diff --cached --name-only >>{repo.log}\n",
+        "gates/commit-msg": AGREE,
+    }
+    commit_programs(repo, repo.main, hooks)
+    repo.git("merge", "--quiet", "--no-edit", "main", at=repo.a)
+    refuse = "#!/bin/sh\nexit 1\n"
+    commit_programs(repo, repo.a, dict.fromkeys((*hooks, "gates/prepare-commit-msg"), refuse))
+    repo.configure("core", hooksPath="gates")
+    repo.configure(check="grep -q 'exit 1' gates/pre-commit gates/prepare-commit-msg")
+    assert land(repo)[0].ok
+    assert repo.read_log() == ["a", "gates/commit-msg", "gates/pre-commit", "gates/prepare-commit-msg"]
+    assert repo.git("show", "main:gates/pre-commit", "main:gates/commit-msg").count("exit 1") == 2
+
+
+def test_file_that_a_hook_only_reads_is_the_works(repo):
+    repo.install_hook("pre-commit", "! grep -q walrus one")
+    repo.commit(repo.a, {"one": "walrus\n"})
+    assert land(repo)[0].failure is REJECTED
+
+
+@pytest.mark.parametrize(("method", "lands"), [("merge", True), ("rebase", True), ("squash", False)])
+def test_hook_against_commits_on_main_refuses_only_what_git_would_commit_there(repo, method, lands):
+    repo.install_hook("pre-commit", 'test "$(git branch --show-current)" != main')
+    assert land(repo, method=method)[0].ok is lands
+
+
+@pytest.mark.parametrize(("hook", "method"), [("pre-merge-commit", "merge"), ("pre-rebase", "rebase")])
+def test_hook_of_one_method_leaves_the_others_alone(repo, hook, method):
+    repo.commit(repo.main, {"m": "m\n"})
+    repo.install_hook(hook, "exit 1")
+    repo.install_hook("post-commit", f"echo deployed >>{repo.log}")
+    assert land(repo, method=method)[0].message == f"The {hook} hook refused the commit"
+    assert repo.read_log() == []
+    assert land(repo, method="squash")[0].ok
+
+
+def test_message_hook_sees_each_message_once_and_may_edit_ours(repo):
+    repo.write(repo.a, {"loose": "\n"})
+    repo.install_hook("commit-msg", f'head -1 "$1" | cut -d" " -f1 >>{repo.log}; printf "\\nSeen: yes\\n" >>"$1"')
+    assert land(repo, commit_message="Rest")[0].ok
+    assert sorted(repo.read_log()) == ["Merge", "Rest", "Write"]
+    assert repo.git("log", "--format=%s", "--grep=Seen", "--no-merges", "main") == "Rest"
+
+
+def test_message_that_was_committed_without_hooks_is_refused(repo):
+    repo.install_hook("commit-msg", '! grep -q "^Write" "$1"')
+    assert land(repo)[0].message == "The commit-msg hook refused the commit"
+    repo.commit(repo.a, {"more": "\n"})
+    assert not repo.plan(repo.a).commits.has_private_history
+
+
+@pytest.mark.parametrize(
+    ("names", "method", "subjects"),
+    [("a", "squash", ["Write a"]), ("ab", "rebase", ["Apply the edits of the pre-commit hook", "Write b", "Write a"])],
+)
+def test_edits_of_a_formatter_are_checked_and_land_but_its_other_files_do_not(repo, names, method, subjects):
+    repo.install_hook("pre-commit", f"echo run >>{repo.log}; {FORMAT}; echo now | tee one >stamp; git add one stamp")
+    repo.configure(check="grep -q formatted a && grep -q one one")
+    results = land(repo, names, method, clean=False)
+    assert "Your pre-commit hook edited" in results[-1].message
+    assert repo.git("log", "--format=%s", f"{repo.base}..main").splitlines() == subjects
+    assert repo.files() == list(names)
+    assert (repo.main / "a").read_text() == "a\nformatted\n"
+    assert repo.read_log() == ["run"]
+
+
+def test_task_without_changes_does_not_hide_the_edits_of_a_formatter(repo):
+    repo.git("reset", "--hard", repo.base, at=repo.b)
+    repo.install_hook("pre-commit", FORMAT)
+    assert all(result.ok for result in land(repo, "ab"))
+    assert (repo.main / "a").read_text() == "a\nformatted\n"
+
+
+def test_hook_that_adds_conflict_markers_stops_the_landing(repo):
+    repo.install_hook("pre-commit", f"echo '{MARKERS}' >a; git add a")
+    assert land(repo)[0].failure is MergeFailureReason.UNFIT
+
+
+def test_hook_finds_the_users_tools_and_copied_files_without_a_setup_but_the_check_gets_no_tools(repo):
+    repo.write(repo.git_folder, {"info/exclude": "node_modules/\n"})
+    repo.write(repo.main, {"node_modules/lint": "", "key.o": ""})
+    repo.install_hook("pre-commit", "test -e node_modules/lint && test -e key.o && git add --all")
+    repo.configure(copy="key.o", check="test ! -e node_modules")
+    assert land(repo)[0].ok
+    assert repo.files() == ["a"]
+    assert (repo.main / "node_modules/lint").exists()
