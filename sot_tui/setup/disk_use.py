@@ -14,6 +14,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.reading.stored_terminals import read_stored_terminal_ids
+from sot_tui.history import index, removed_agents
 from sot_tui.work import git, side_folders
 from sot_tui.work.merges import locking
 
@@ -34,12 +35,12 @@ class StoredKind(Enum):
 
 
 class StoredItem(NamedTuple):
-    """A repository's check folder, a worktree's caches, or a terminal's recordings."""
+    """A repository's check folder, a worktree's caches, the search index, or a terminal's recordings and notes."""
 
     kind: StoredKind
     paths: tuple[str, ...]
     owner: str
-    """The shared git folder, the worktree or the terminal's id."""
+    """The shared git folder, the worktree, the index's file or the terminal's id."""
     size: int = 0
     is_idle: bool = False
 
@@ -54,10 +55,12 @@ def list_stored_items(environ: Mapping[str, str]) -> list[StoredItem]:
         if contents:
             items.append(StoredItem(StoredKind.CACHE, contents, worktree))
     for folder in _list_folders(os.path.dirname(paths.row_folder(environ, "any"))):
-        runs = _list_folders(f"{folder}/voyages")
-        recordings = tuple(f"{run}/{name}" for run in runs for name in _list_names(run) if name.endswith(".cast"))
-        if recordings:
-            items.append(StoredItem(StoredKind.RECORDING, recordings, os.path.basename(folder)))
+        with suppress(OSError):
+            if remains := removed_agents.list_remains(folder):
+                items.append(StoredItem(StoredKind.RECORDING, tuple(remains), os.path.basename(folder)))
+    search_index = index.index_path(environ)
+    if index_files := tuple(filter(os.path.lexists, (search_index, f"{search_index}-journal"))):
+        items.append(StoredItem(StoredKind.CACHE, index_files, search_index))
     terminals = read_stored_terminal_ids(Disk(), environ)
     measured = []
     for item in items:

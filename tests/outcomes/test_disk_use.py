@@ -8,6 +8,7 @@ import pexpect
 import pytest
 
 from sot_tui.base import paths
+from sot_tui.history import index
 from sot_tui.setup import disk_use
 from sot_tui.work import side_folders
 from sot_tui.work.merges import locking
@@ -66,6 +67,16 @@ def test_idle_space_is_freed_only_after_a_yes(project, stored, answer, remaining
 
     project.save(project.tree("a"), {"more": "more\n"})
     project.merge("a", "--yes")
+
+
+@pytest.mark.usefixtures("project")
+def test_screens_notes_and_the_search_index_are_freed_but_not_what_resumes_a_conversation():
+    removed = paths.row_folder(os.environ, "ws-removed")
+    copies = [store(f"{removed}/{name}") for name in ("voyages/1/screen.json", "voyages/1/run.json", "hand-over/a.md")]
+    copies.append(store(index.index_path(os.environ)))
+    arguments = store(f"{removed}/conversation-arguments.claude.1")
+    free_all()
+    assert [path for path in (*copies, arguments) if path.exists()] == [arguments]
 
 
 @pytest.mark.guard

@@ -1,7 +1,8 @@
 """Private copies of attached files: `tui/attachments/DIGEST/NAME`.
 
 A file is copied when it is attached, because a screenshot may be gone long before its prompt is delivered. Each machine
-that handles the prompt has its own copy. A copy never changes.
+that handles the prompt has its own copy. A copy never changes. Beside it, an empty file `.user-ID` names
+each agent that got it.
 """
 
 from __future__ import annotations
@@ -35,6 +36,10 @@ IMAGE_SUFFIXES = (".png", ".jpg", ".jpeg", ".gif", ".webp")
 
 _SIGNATURES = {".png": rb"\x89PNG\r\n", ".jpg": rb"\xff\xd8\xff", ".gif": rb"GIF8[79]a", ".webp": rb"(?s)RIFF....WEBP"}
 _NAME_CHARS = 32
+_USER_PREFIX = ".user-"
+_RELEASED_AT = 0
+"""The modification time of a folder whose agents have all been removed."""
+_RECALL_FILE = "recent-prompts.json"
 
 
 class AttachmentPart(NamedTuple):
@@ -181,17 +186,37 @@ class AttachmentStore:
 
     # -- cleaning up -------------------------------------------------------------------------------------------------
 
+    def record_user(self, text: str, user: str) -> None:
+        """Note that an agent has got the attachments of `text`. `user` is its terminal's id, or "" if it has none."""
+        for attachment in list_attachments(text):
+            marker = f"{self._folder}/{attachment.digest}/{_USER_PREFIX}{user}"
+            with suppress(OSError):  # the copy then goes when it is old
+                os.close(self._disk.open(marker, os.O_WRONLY | os.O_CREAT))
+
+    def release(self, row: str) -> None:
+        """Let `remove_unused` take the copies that only the agent of this removed terminal has got. Raises OSError."""
+        for digest in self._disk.listdir(self._folder) if os.path.isdir(self._folder) else ():
+            folder = f"{self._folder}/{digest}"
+            with suppress(FileNotFoundError, NotADirectoryError):
+                self._disk.unlink(f"{folder}/{_USER_PREFIX}{row}")
+                if not any(name.startswith(_USER_PREFIX) for name in self._disk.listdir(folder)):
+                    os.utime(folder, (_RELEASED_AT, _RELEASED_AT))
+
     def remove_unused(self, now: float) -> None:
         """Delete the old copies that no queue, draft or other stored text names. If one is unreadable, delete none."""
         disk = self._disk
         with suppress(OSError):
             digests = (name for name in disk.listdir(self._folder) if re.fullmatch("[0-9a-f]+", name))
-            unused = {name for name in digests if disk.stat(f"{self._folder}/{name}").st_mtime < now - KEEP_SECS}
+            used_at = {name: disk.stat(f"{self._folder}/{name}").st_mtime for name in digests}
+            unused = {name for name in used_at if used_at[name] < now - KEEP_SECS}
             if not unused:
                 return
+            released = {name for name in unused if used_at[name] == _RELEASED_AT}
             for path in self._list_stored_files(self._state, depth=2):
                 stored = disk.read(path)
-                unused = {digest for digest in unused if digest.encode() not in stored}
+                named = {digest for digest in unused if digest.encode() in stored}
+                # A sent prompt that can be recalled does not keep a removed agent's files.
+                unused -= named - released if path.endswith(f"/{_RECALL_FILE}") else named
             for digest in unused:
                 for name in disk.listdir(f"{self._folder}/{digest}"):
                     disk.unlink(f"{self._folder}/{digest}/{name}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents import catalog, input_boxes
@@ -30,6 +31,8 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
 CLEAN_SECS = 3600.0
+_SETTLE_SECS = 2.0
+"""How long the stored queue and task of a removed agent may still name its attachments."""
 _FILE_NAME = re.compile(r"[~.]*/.*|[^(@]*\.[A-Za-z]{1,4}")
 """A mention that is meant as a file, unlike `@property`, `@types/node` or an address."""
 
@@ -41,13 +44,14 @@ class Addressee(NamedTuple):
     folder: str
     can_type: bool = True
     session: Session = NO_SESSION
+    row: str = ""
 
     @classmethod
     def from_agent(cls, agent: AgentView) -> Addressee:
         session = agent.session or NO_SESSION
         definition = catalog.get_agent_definition(session.agent or agent_kind_in_terminal(agent.row))
         folder = ("" if session.elsewhere else session.folder) or agent.work_folder
-        return cls(definition, folder, agent.row is not None, session)
+        return cls(definition, folder, agent.row is not None, session, agent.row.id if agent.row else "")
 
     @property
     def expands_mentions(self) -> bool:
@@ -131,10 +135,24 @@ async def _receive_attachment(context: CommandContext, command: UploadAttachment
 
 
 async def _remove_unused_copies(core: EngineCore, mark_healthy: Callable[[], None]) -> None:
+    store = open_attachment_store(core)
+    agent_removed = asyncio.Event()
+    rows = set(core.fleet.rows)
+
+    def notice_removal() -> None:
+        nonlocal rows
+        if not rows.issubset(core.fleet.rows):
+            agent_removed.set()
+        rows = set(core.fleet.rows)
+
     mark_healthy()
-    while True:
-        await core.run_in_thread("prompts", lambda: open_attachment_store(core).remove_unused(core.home.clock.now()))
-        await asyncio.sleep(CLEAN_SECS)
+    with core.listening(notice_removal):
+        while True:
+            agent_removed.clear()
+            await core.run_in_thread("prompts", store.remove_unused, core.home.clock.now())
+            with suppress(TimeoutError):
+                await asyncio.wait_for(agent_removed.wait(), CLEAN_SECS)
+            await asyncio.sleep(_SETTLE_SECS)
 
 
 add_service("attachments", _remove_unused_copies)

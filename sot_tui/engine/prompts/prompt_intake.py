@@ -126,7 +126,9 @@ class FirstTaskSender:
                 if handle:
                     break
             await asyncio.sleep(POLL_SECS)
-        mail = SendMessage(handle, open_attachment_store(self._core).expand(prompt.text).texts[0])
+        attachments = open_attachment_store(self._core)
+        await self._core.pool.run(attachments.record_user, prompt.text, row)
+        mail = SendMessage(handle, attachments.expand(prompt.text).texts[0])
         command: Command[Any] = mail if handle else replace(prompt, first_task=False, attach=True)
         outcome = await self._run_command(command)
         if outcome.succeeded:

@@ -82,6 +82,7 @@ class AttachingRoute:
             await self.work(lambda: self.store.require_copies(prompt.text))
         except RefusedError as refused:
             return DeliveryResult(DeliveryStatus.FAILED, refused.message)
+        await self.work(lambda: self.store.record_user(prompt.text, addressee.row))
         if isinstance(route, TypingRoute | server_route.ServerRoute) and addressee.takes_images(prompt.text):
             expanded = self.store.expand(prompt.text, images=True, mentions=addressee.expands_mentions)
             return await route.deliver_with_images(prompt.id, expanded)

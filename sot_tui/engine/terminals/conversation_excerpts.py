@@ -9,6 +9,7 @@ from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import PROMPT, ConversationExcerpt, TranscriptEntry, read_excerpt
 from sot_tui.base import paths
 from sot_tui.history.agent_log import find_transcript
+from sot_tui.history.removed_agents import HAND_OVER_FOLDER
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
@@ -20,7 +21,7 @@ TASK_FILE = "task.txt"
 
 
 def hand_over_folder(environ: Mapping[str, str], row: str) -> str:
-    return f"{paths.row_folder(environ, row)}/hand-over"
+    return f"{paths.row_folder(environ, row)}/{HAND_OVER_FOLDER}"
 
 
 def read_agent_conversation(

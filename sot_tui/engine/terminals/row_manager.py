@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
+from sot_tui.base.errors import describe_error
 from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
 from sot_tui.engine.terminals import row_handles, start_checks
@@ -32,6 +33,7 @@ from sot_tui.engine.terminals.row_restarts import RowRestarts
 from sot_tui.engine.terminals.row_screens import RowScreens
 from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 from sot_tui.engine.terminals.store import TerminalRecordStore, resolve_duplicate_addresses
+from sot_tui.history import removed_agents
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -211,7 +213,7 @@ class RowManager:
         return result if isinstance(result, TerminalRequestRefused) else None
 
     async def stop_and_remove_terminal(self, key: str, *, only_if_ended: bool = False) -> Row | TerminalRequestRefused:
-        """Stop an agent, verify that it has exited, and remove its terminal (docs/reference/socket.md)."""
+        """Stop an agent, verify that it has exited, and remove its terminal with its recordings and notes."""
         managed = self._table.find(key)
         if managed is None:
             return build_unknown_terminal_refusal(key)
@@ -243,6 +245,10 @@ class RowManager:
                 )
             self._table.by_id.pop(row.id, None)
             self.addresses.forget(row.id)
+            try:
+                await self._blocking(removed_agents.delete_remains, self._environ, row.id)
+            except OSError as error:
+                self._log(f"row {row.id}: its recordings could not be deleted: {describe_error(error)}", False)
         if managed.monitor_task:
             managed.monitor_task.cancel()
         self._table.notify_listeners("destroyed", row)

@@ -121,6 +121,19 @@ def test_malformed_piece_writes_nothing(there, tmp_path, change):
     assert not (tmp_path / "there").exists()
 
 
+def test_copy_goes_with_the_last_agent_that_got_it_unless_a_draft_names_it(here, tmp_path):
+    own, shared, drafted, attached_again = (here.add(name, name.encode()) for name in "abcd")
+    tags = own.tag + shared.tag + drafted.tag + attached_again.tag
+    here.record_user(tags, "ws-removed")
+    here.record_user(shared.tag, "ws-listed")
+    (tmp_path / "here/sot/tui/recent-prompts.json").write_text(tags)
+    (tmp_path / "here/sot/tui/draft.json").write_text(drafted.tag)
+    here.release("ws-removed")
+    here.add("d", b"d")
+    here.remove_unused(time.time())
+    assert here.list_missing(tags) == [own]
+
+
 def test_copy_is_removed_only_when_it_is_old_and_known_to_be_unused(here, tmp_path):
     drafted = here.add("a", b"a")
     unused = here.add("b", b"b")
