@@ -30,7 +30,7 @@ from sot_tui.engine.daemon.hosting import TAKE_OVER_RETRY_SECS, EngineWriteLock
 from sot_tui.engine.features import SERVICES
 from sot_tui.engine.fleet_events import ServiceFailed, ServiceRecovered
 from sot_tui.engine.git.status import GitStatusService
-from sot_tui.engine.history import service as history_commands
+from sot_tui.engine.history import index_upkeep, service as history_commands
 from sot_tui.engine.lifecycle import commands as lifecycle_commands, task_mail
 from sot_tui.engine.limits import continuing as limit_commands
 from sot_tui.engine.mail import commands as mail_commands
@@ -82,6 +82,7 @@ FEATURES = (
     priority,
     git_commands,
     history_commands,
+    index_upkeep,
     home_commands,
     identical,
     lifecycle_commands,

@@ -3,6 +3,8 @@
 It stores the words that occur in each conversation and, for short conversations, the messages themselves. A file that
 has changed since it was indexed is read directly. A missing, stale, busy or corrupt index therefore only makes a search
 slower.
+
+What is dropped leaves no bytes behind: the full-text segments are merged, and the file is written anew.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.history.files import TranscriptArchive, TranscriptEvent, parse_transcript_events
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Container, Iterable, Mapping
     from sqlite3 import Connection
 
     from sot_tui.history.files import TranscriptFile
@@ -35,6 +37,11 @@ _MAX_WORD_CHARS = 1 << 20
 _ALWAYS_READ = "***"
 """Stored in place of the words of a file that must always be read."""
 _WORD = re.compile(r"\w{3,}")
+_SCRUBBED = 1
+"""The `user_version` of an index that holds no remains of dropped rows."""
+_BACKGROUND_SCRUB_BYTES = 16 << 20
+"""Nobody waits for a larger index to be written anew."""
+_DROP_ONLY = "--drop-only"
 _SCHEMA = """
 pragma temp_store = memory;
 pragma cache_size = -16000;
@@ -97,17 +104,44 @@ class SearchIndexReader:
             self._db.close()
 
 
-def update_index_in_background(archive: TranscriptArchive, unindexed_bytes: int) -> None:
-    """Update the search index in a background process, if the last search had to read a lot of unindexed data."""
+def update_index_after_search(archive: TranscriptArchive, files: list[TranscriptFile], unindexed_bytes: int) -> None:
+    """Update the index in the background if the search had to read a lot. Otherwise only drop what has gone."""
     if unindexed_bytes > UPDATE_THRESHOLD_BYTES:
-        import subprocess  # noqa: PLC0415  (most users never need an index)
-
-        command = ["/bin/sh", "-c", 'nice "$0" -P -m "$1" >/dev/null 2>&1 &', sys.executable, __name__]
-        with suppress(OSError):
-            subprocess.run(command, env=archive.environ, check=False)
+        _run_in_background(archive)
+    else:
+        drop_gone_conversations(archive, files)
 
 
-def update_index(archive: TranscriptArchive, *, wait: bool = True) -> int:
+def _run_in_background(archive: TranscriptArchive, *options: str) -> None:
+    import subprocess  # noqa: PLC0415  (most users never need an index)
+
+    command = ["/bin/sh", "-c", 'nice "$0" -P -m "$@" >/dev/null 2>&1 &', sys.executable, __name__, *options]
+    with suppress(OSError):
+        subprocess.run(command, env=archive.environ, check=False)
+
+
+def drop_gone_conversations(archive: TranscriptArchive, files: Iterable[TranscriptFile] | None = None) -> None:
+    """Take the files that have gone or changed out of the index, if there is one. A busy one is left for next time.
+
+    `files` saves listing the archive again.
+    """
+    path = index_path(archive.environ)
+    if not os.path.isfile(path):
+        return
+    import sqlite3  # noqa: PLC0415  (most users never need an index)
+
+    versions = {file.version for file in (archive.list_files() if files is None else files)}
+    with suppress(sqlite3.Error), closing(sqlite3.connect(path, timeout=0.2)) as db:
+        if _is_scrubbed(db) and not _list_stale_rows(db, versions):
+            return
+    with suppress(OSError, RefusedError):
+        if os.path.getsize(path) > _BACKGROUND_SCRUB_BYTES:
+            _run_in_background(archive, _DROP_ONLY)
+        else:
+            update_index(archive, wait=False, adds_files=False)
+
+
+def update_index(archive: TranscriptArchive, *, wait: bool = True, adds_files: bool = True) -> int:
     """Update the index and return the number of files in it. Raises RefusedError or OSError on failure."""
     import sqlite3  # noqa: PLC0415  (most users never need an index)
 
@@ -121,22 +155,24 @@ def update_index(archive: TranscriptArchive, *, wait: bool = True) -> int:
         for truncate_flag in (0, os.O_TRUNC):
             os.close(disk.open(path, os.O_RDWR | os.O_CREAT | truncate_flag))  # SQLite would make it readable by all
             try:
-                with closing(sqlite3.connect(path, timeout=60)) as db:
-                    return _sync_index(archive, db)
+                with closing(sqlite3.connect(path, timeout=60 if adds_files else 0.2)) as db:
+                    return _sync_index(archive, db, adds_files=adds_files)
             except sqlite3.Error as error:
                 reason = str(error)
+                if not adds_files and getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_BUSY:
+                    break
     raise RefusedError(f"the index could not be written ({reason}); searches work without it")
 
 
-def _sync_index(archive: TranscriptArchive, db: Connection) -> int:
+def _sync_index(archive: TranscriptArchive, db: Connection, *, adds_files: bool) -> int:
     db.executescript(_SCHEMA)
     if db.execute("pragma quick_check").fetchone() != ("ok",):
         raise db.DatabaseError("it is damaged")
     files = {file.version: file for file in archive.list_files()}
+    _drop_rows(db, _list_stale_rows(db, files))
     known = dict(db.execute("select version, id from files"))
-    stale_rows = [(row,) for version, row in known.items() if version not in files]
-    db.executemany("delete from files where id = ?", stale_rows)
-    db.executemany("delete from said where rowid = ?", stale_rows)
+    if not adds_files:
+        return len(known)
     for count, file in enumerate(file for file in files.values() if file.version not in known):
         words, messages = _extract_words_and_messages(archive, file)
         row = db.execute("insert into files values (null, ?, ?)", [file.version, messages]).lastrowid
@@ -145,6 +181,25 @@ def _sync_index(archive: TranscriptArchive, db: Connection) -> int:
             db.commit()
     db.commit()
     return len(files)
+
+
+def _list_stale_rows(db: Connection, versions: Container[int]) -> list[tuple[int]]:
+    return [(row,) for version, row in db.execute("select version, id from files") if version not in versions]
+
+
+def _is_scrubbed(db: Connection) -> bool:
+    return bool(db.execute("pragma user_version").fetchone() == (_SCRUBBED,))
+
+
+def _drop_rows(db: Connection, rows: list[tuple[int]]) -> None:
+    if rows:
+        db.execute("pragma user_version = 0")  # first, so that an interrupted scrub is taken up again
+        db.executemany("delete from files where id = ?", rows)
+        db.executemany("delete from said where rowid = ?", rows)
+    if not _is_scrubbed(db):
+        db.execute("insert into said (said) values ('optimize')")  # until then, a deletion only adds a tombstone
+        db.commit()
+        db.executescript(f"pragma temp_store = file; vacuum; pragma user_version = {_SCRUBBED}")
 
 
 def _extract_words_and_messages(archive: TranscriptArchive, file: TranscriptFile) -> tuple[str, str | None]:
@@ -175,4 +230,6 @@ def _extract_words_and_messages(archive: TranscriptArchive, file: TranscriptFile
 
 
 if __name__ == "__main__":
-    update_index(TranscriptArchive(get_current_comm_home(), os.environ), wait=False)
+    update_index(
+        TranscriptArchive(get_current_comm_home(), os.environ), wait=False, adds_files=_DROP_ONLY not in sys.argv
+    )

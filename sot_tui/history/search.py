@@ -90,7 +90,7 @@ def search_conversations(
         if index_reader:
             index_reader.close()
         if may_index and terms:
-            index.update_index_in_background(archive, read_bytes)
+            index.update_index_after_search(archive, files, read_bytes)
 
 
 def _find_hit_by_name(

@@ -180,7 +180,7 @@ def test_index_is_built_in_the_background_after_a_search_had_to_read_a_lot(home,
     archive = TranscriptArchive(get_current_comm_home(), os.environ)
     run("find", "idea")
     assert not any((home.parent / "state").iterdir())
-    index.update_index_in_background(archive, index.UPDATE_THRESHOLD_BYTES + 1)
+    index.update_index_after_search(archive, [], index.UPDATE_THRESHOLD_BYTES + 1)
 
     def rules_out():
         with closing(index.SearchIndexReader(archive, ("idea",))) as reader:
@@ -280,7 +280,7 @@ def test_damaged_index_is_rebuilt(home):
 def test_search_that_may_not_write_starts_no_indexing(home, monkeypatch):
     write_prompts(home, "a", "tax")
     started = []
-    monkeypatch.setattr(index, "update_index_in_background", lambda *_: started.append(True))
+    monkeypatch.setattr(index, "update_index_after_search", lambda *_: started.append(True))
     assert (find_titles("tax"), started) == (["tax"], [])
     assert (find_titles("tax", may_index=True), started) == (["tax"], [True])
 
@@ -288,3 +288,60 @@ def test_search_that_may_not_write_starts_no_indexing(home, monkeypatch):
 def test_find_matches_a_phrase_across_a_line_break_as_it_is_displayed(home, find):
     write_transcript(home, "codex", "/p", "long " * 90 + "the rate\n  limit")
     assert [hit["text"][-14:] for hit in find('"rate limit"')] == ["the rate limit"]
+
+
+def read_index_bytes():
+    path = Path(index.index_path(os.environ))
+    return b"".join(file.read_bytes() for file in path.parent.glob(f"{path.name}*"))
+
+
+def index_a_secret(home):
+    """Return the conversation that has it. Its letters occur nowhere else, so even a trigram of it can be found."""
+    for number in range(30):
+        write_prompts(home, f"other{number}", f"tax {number}")
+    secret = write_prompts(home, "secret", "the key is " + "жщюя" * 2000)
+    index.update_index(open_archive())
+    assert "жщю".encode() in read_index_bytes()
+    return secret
+
+
+def is_secret_in_index():
+    return any(trace in read_index_bytes() for trace in ("щю".encode(), rb"\u0449", b"the key"))
+
+
+@pytest.mark.guard
+@pytest.mark.parametrize("background_bytes", [0, 1 << 30], ids=["large", "small"])
+def test_search_leaves_no_byte_of_a_deleted_conversation_in_the_index(home, monkeypatch, background_bytes):
+    monkeypatch.setattr(index, "_BACKGROUND_SCRUB_BYTES", background_bytes)
+    index_a_secret(home).unlink()
+    assert len(find_titles("tax", may_index=True)) == 30
+    with open(f"{index.index_path(os.environ)}.lock", "rb") as lock:
+        until(lambda: not is_secret_in_index())
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    with closing(index.SearchIndexReader(open_archive(), ())) as reader:
+        assert len(reader.row_ids) == 30
+
+
+@pytest.mark.guard
+def test_remains_of_rows_that_an_earlier_release_dropped_are_scrubbed(home):
+    index_a_secret(home).unlink()
+    with closing(sqlite3.connect(index.index_path(os.environ))) as db:
+        db.executescript(
+            """pragma user_version = 0; pragma secure_delete = 0;
+            delete from said where rowid in (select id from files where messages like '%the key%');
+            delete from files where messages like '%the key%'"""
+        )
+    assert is_secret_in_index()
+    index.drop_gone_conversations(open_archive())
+    assert not is_secret_in_index()
+
+
+@pytest.mark.guard
+def test_index_that_a_search_is_reading_is_cleaned_the_next_time(home):
+    index_a_secret(home).unlink()
+    with closing(sqlite3.connect(index.index_path(os.environ))) as db:
+        db.executescript("begin; select count(*) from files")
+        index.drop_gone_conversations(open_archive())
+        assert is_secret_in_index()
+    index.drop_gone_conversations(open_archive())
+    assert not is_secret_in_index()

@@ -30,6 +30,7 @@ WRITING = {
 } | {"questions"}
 WRITING |= {"link", "notify", "push", "answers", "operator"}
 WRITING |= {"reviewers", "hand-overs", "absence", "attachments", "checks", "continuing", "planned tasks"}
+WRITING |= {"search index"}
 WRITING |= {"stay awake", "waiting prompts", "time limits", "finished tasks", "allowed requests", "acceptances"}
 WRITING |= {"stalled mail"}
 WRITING |= {"agent formats"}
