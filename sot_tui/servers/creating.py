@@ -8,6 +8,7 @@ import re
 import shutil
 import tempfile
 
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git import offers
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -101,9 +102,11 @@ def save_copied_file(folder: str, name: str, data: bytes) -> None:
     copies.write_copy(f"{folder}/.git", copy._replace(files={**copy.files, name: digest}))
 
 
-def save_phone_address(home: CommHome, environ: Mapping[str, str], address: str) -> None:
+def save_phone_address(home: CommHome, environ: Mapping[str, str], folder: str, address: str) -> None:
     """Have this machine push to the user's phone, unless it has an address already."""
     if push_settings.are_pushes_disabled(environ):
         raise RefusedError("notifications are turned off there by STEWARD_NTFY_DISABLED")
     if push_settings.read_push_target(home, environ) is None:
+        copy = require_copy(folder)
         push_settings.save_topic(home, environ, address)
+        copies.write_copy(f"{folder}/.git", copy._replace(phone=digest_file(paths.ntfy_url_file_path(environ))))

@@ -38,10 +38,14 @@ def remember_copy(link: Link, survey: Survey) -> None:
     links.update_link(os.environ, link, lambda old: old._replace(ssh_target=ssh_target, owner=old.owner or owner))
 
 
+def is_copy_of_another_project(link: Link, survey: Survey) -> bool:
+    return survey.home is not None and link.owner not in {"", _identify_owner(survey)}
+
+
 def notice_loss(server: Server, link: Link, survey: Survey) -> bool:
     """Return whether a survey of the link's folder shows that the copy is lost. Its open lines are then free."""
     is_gone = survey.home is None
-    is_foreign = not is_gone and link.owner not in {"", _identify_owner(survey)}
+    is_foreign = is_copy_of_another_project(link, survey)
     if not (is_gone or is_foreign):
         return False
     outcomes.record_server_tasks(link, ())

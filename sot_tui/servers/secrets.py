@@ -1,16 +1,20 @@
-"""At home: names the secrets that a server lacks, and sends those that the user has agreed to."""
+"""At home: names the secrets that a server lacks, sends those that the user has agreed to, and takes them back."""
 
 from __future__ import annotations
 
 import base64
 import os
+from contextlib import suppress
+from functools import partial
 
 from sot_tui.agents import catalog
 from sot_tui.agents.project_rules import AgentInProject, DeniedFiles
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, SotError, describe_error
+from sot_tui.base.json_values import JsonDecodingError, decode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
 from sot_tui.notify import settings as push_settings
-from sot_tui.servers import links
+from sot_tui.servers import links, lost_copies
 from sot_tui.servers.surveying import digest_file
 from sot_tui.servers.values import MAX_SECRET_BYTES, Secrets, SurveyQuestion
 from sot_tui.work import git, ignored_files
@@ -21,6 +25,7 @@ if TYPE_CHECKING:
     from sot_tui.servers.links import Link
     from sot_tui.servers.values import Survey
 
+_MAX_LINE_CHARS = 1000
 MAX_FILES = 20
 """The user is shown every name."""
 
@@ -32,6 +37,14 @@ class CopiedFiles(NamedTuple):
     sendable: tuple[str, ...]
     others: tuple[str, ...]
     """Links, what is too large or too many, and what would lose a deny rule of the user's."""
+
+
+class _RemovalAnswer(NamedTuple):
+    """The fields of `RemovedSecrets`."""
+
+    removed: Secrets
+    kept: tuple[str, ...]
+    keeps_phone: bool
 
 
 def list_copied_files(project: str) -> CopiedFiles:
@@ -105,6 +118,57 @@ def send_secrets(server: Server, link: Link, agreed: Secrets) -> str:
     )
     links.update_link(os.environ, link, lambda stored: stored._replace(declined_secrets=declined))
     return f"Sent {agreed.describe()} to {server.name}" if any(agreed) else ""
+
+
+def take_back_secrets(server: Server) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Delete on a machine the secrets of every project. Return lines for what was deleted, and for what may remain.
+
+    Raises UnreadableError if it is not known which projects were sent.
+    """
+    removed = []
+    remaining: list[str] = []
+    has_phone = False
+    for link in links.read_links(os.environ):
+        if link.machine != server.name:
+            continue
+        try:
+            answer = _remove_secrets_of_copy(server, link)
+        except (SotError, OSError) as error:
+            if offered := _describe_offered_secrets(server.home, link):
+                remaining.append(f"{offered}, for {link.copy}: {describe_error(error)}")
+            continue
+        if any(answer.removed):
+            removed.append(f"{answer.removed.describe()}, from {link.copy} and its worktrees")
+        remaining += answer.kept
+        has_phone = answer.keeps_phone
+    if has_phone:
+        remaining.append("A phone's address that was set there, or that an earlier release sent")
+    sanitize = partial(sanitize_line, limit=_MAX_LINE_CHARS)
+    return tuple(map(sanitize, removed)), tuple(map(sanitize, remaining))
+
+
+def _remove_secrets_of_copy(server: Server, link: Link) -> _RemovalAnswer:
+    if lost_copies.is_copy_of_another_project(link, server.survey(SurveyQuestion(link.copy))):
+        raise RefusedError("that folder is now the copy of another project")
+    try:
+        answer: _RemovalAnswer = decode_value(
+            _RemovalAnswer, server.run("remove_secrets", folder=link.copy), lenient=True
+        )
+    except JsonDecodingError as error:
+        raise RefusedError(f"what {server.name} sent is not understood: {error}") from error
+    return answer
+
+
+def _describe_offered_secrets(home: CommHome, link: Link) -> str:
+    """Name what may have been sent, or return "". Only the server has a record of what arrived."""
+    if link.declined_secrets is None and not link.has_offered_secrets:
+        return ""
+    declined = link.declined_secrets or Secrets()
+    names: tuple[str, ...] = ()
+    with suppress(SotError, OSError):
+        names = tuple(name for name in list_copied_files(link.project).sendable if name not in declined.files)
+    has_phone = not declined.has_phone and push_settings.read_push_target(home, os.environ) is not None
+    return Secrets(names, has_phone).describe() or "Any secrets that you sent"
 
 
 def _read_files(project: str, names: tuple[str, ...]) -> list[tuple[str, str]]:

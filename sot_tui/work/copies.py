@@ -29,6 +29,8 @@ class ProjectCopy(NamedTuple):
     """The git settings that were last sent. One that has another value now was chosen here, and stays."""
     files: Mapping[str, str] = MappingProxyType({})
     """The digest of each copied file as it was last sent. One that has another now was edited here, and stays."""
+    phone: str | None = None
+    """The digest of the phone's address, if this project's home has sent it."""
 
 
 def _open_file(common: str) -> JsonFile:

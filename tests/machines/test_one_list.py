@@ -9,6 +9,7 @@ import pytest
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
+from sot_tui.servers import links
 from sot_tui.wire.machines import stored
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 
@@ -147,6 +148,21 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
         await opened.pilot.press("right", "enter")
         await opened.until(lambda: "@atlas/api" not in opened.lines.line_keys, "its agents are gone")
         assert not stored.list_machines(get_current_comm_home(), os.environ)
+
+
+@pytest.mark.usefixtures("atlas")
+async def test_dashboard_names_the_secrets_that_it_cannot_take_back_before_it_removes_a_machine(comm_home):
+    links.save_link(os.environ, links.Link("/gone/shop", "atlas", "/srv/shop", has_offered_secrets=True))
+    async with dashboard(comm_home) as opened:
+        await opened.pilot.press("at")
+        await opened.until(lambda: "connected" in opened.screen_text(), "the dialog")
+        await opened.pilot.press("x")
+        await opened.until(lambda: "Remove atlas?" in opened.screen_text(), "the question")
+        await opened.pilot.press("right", "enter")
+        await opened.until(lambda: "Any secrets that you sent, for /srv/shop" in opened.screen_text(), "what remains")
+        assert stored.list_machines(get_current_comm_home(), os.environ)
+        await opened.pilot.press("right", "enter")
+        await opened.until(lambda: not stored.list_machines(get_current_comm_home(), os.environ), "it is removed")
 
 
 async def test_window_on_one_machine_lists_no_local_agent_and_acts_there(comm_home, atlas):

@@ -72,6 +72,22 @@ class SendSecrets(UsesCallerEnvironment, Command[CommandOutcome], name="send_sec
 
 
 @frozen
+class SecretsTakenBack(ResultWithErrorField):
+    removed: tuple[str, ...] = ()
+    """What was deleted, in a phrase for each copy."""
+    remaining: tuple[str, ...] = ()
+    """What stays, or may stay, with the reason."""
+    error: str = ""
+
+
+@frozen
+class TakeBackSecrets(UsesCallerEnvironment, Command[SecretsTakenBack], name="take_back_secrets", if_refused=""):
+    """Delete the secrets that were sent to a machine, which is about to be removed."""
+
+    machine: str
+
+
+@frozen
 class SentBranches(ResultWithErrorField):
     error: str = ""
     way_on: str = ""
@@ -171,6 +187,22 @@ class ReceiveBranch(UsesCallerEnvironment, Command[CommandOutcome], name="receiv
     """Move a copy's branch to where it is at home. Finish, withdraw or undo the landings that this decides."""
 
     update: BranchUpdate
+
+
+@frozen
+class RemovedSecrets(CommandOutcome):
+    removed: Secrets | None = None
+    kept: tuple[str, ...] = ()
+    """Each path that stays, with the reason."""
+    keeps_phone: bool = False
+    """Whether a phone's address is still stored."""
+
+
+@frozen
+class RemoveSecrets(Command[RemovedSecrets], name="remove_secrets", if_refused="nothing was removed"):
+    """Delete what `save_secrets` has stored for a copy, also in its worktrees. A file that was edited here stays."""
+
+    folder: str
 
 
 @frozen

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import base64
 import binascii
+import os
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.engine.client import (
     CommandOutcome,
@@ -15,6 +17,8 @@ from sot_tui.engine.client import (
     EventTopic,
     FolderSurvey,
     ReceiveBranch,
+    RemovedSecrets,
+    RemoveSecrets,
     SaveSecrets,
     SurveyFolder,
     UndoMerge,
@@ -85,10 +89,21 @@ async def _save_secrets(context: CommandContext, command: SaveSecrets) -> Comman
         for name, data in files.items():
             creating.save_copied_file(command.folder, name, data)
         if command.phone:
-            creating.save_phone_address(context.home, context.environ, command.phone)
+            creating.save_phone_address(context.home, context.environ, command.folder, command.phone)
 
     await _run_in_thread(context, save)
     return CommandOutcome(succeeded=True, message=f"Saved the secrets that were sent for {command.folder}")
+
+
+@command_handler(RemoveSecrets, log=EventTopic.OPERATOR, rescan=False)
+async def _remove_secrets(context: CommandContext, command: RemoveSecrets) -> RemovedSecrets:
+    from sot_tui.servers import secret_removal  # noqa: PLC0415  (as above)
+
+    remove = partial(secret_removal.remove_secrets, context.environ, command.folder)
+    removed, kept = await _run_in_thread(context, remove)
+    message = f"Removed the secrets that were sent for {command.folder}"
+    keeps_phone = await context.in_thread(os.path.lexists, paths.ntfy_url_file_path(context.environ))
+    return RemovedSecrets(succeeded=True, message=message, removed=removed, kept=kept, keeps_phone=keeps_phone)
 
 
 @command_handler(ReceiveBranch)

@@ -17,6 +17,7 @@ from sot_tui.engine.client import (
     SendProject,
     SendSecrets,
     SentProject,
+    TakeBackSecrets,
 )
 from sot_tui.engine.commands import command_handler
 from sot_tui.engine.servers.launcher import run_in_worker
@@ -54,6 +55,7 @@ async def _talk_to_server(context: CommandContext, command: Any) -> Any:
 command_handler(ProposeCopy, rescan=False)(_talk_to_server)
 command_handler(SendProject, log=EventTopic.MERGE, rescan=False)(_talk_to_server)
 command_handler(SendSecrets, log=EventTopic.OPERATOR, rescan=False)(_talk_to_server)
+command_handler(TakeBackSecrets, rescan=False)(_talk_to_server)
 command_handler(SendBranches, rescan=False)(_talk_to_server)
 command_handler(FetchOffer, rescan=False)(_talk_to_server)
 command_handler(LandOffer, rescan=False)(_talk_to_server)

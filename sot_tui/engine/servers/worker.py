@@ -20,10 +20,12 @@ from sot_tui.engine.client import (
     ProposeCopy,
     ProposedCopy,
     ReceiveBranch,
+    SecretsTakenBack,
     SendBranches,
     SendProject,
     SendSecrets,
     SentBranches,
+    TakeBackSecrets,
     TaskPlan,
 )
 from sot_tui.engine.jobs.worker_main import WorkerConnection, receive_and_run_one_task
@@ -48,6 +50,8 @@ def _run_command(engine: WorkerConnection, task: dict[str, Any]) -> object:
         if isinstance(command, CompareWithClone):
             found = plan_warnings.warn_of_clone(server, command.root, command.clone, command.base, command.list_path)
             return CloneWarnings(tuple(found))
+        if isinstance(command, TakeBackSecrets):
+            return SecretsTakenBack(*secrets.take_back_secrets(server))
         if isinstance(command, ProposeCopy):
             return ProposedCopy(proposing.propose_copy(server, sending.find_branch(command.root, command.base)))
         if isinstance(command, SendProject):

@@ -12,6 +12,7 @@ from textual.widgets import Input
 
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.plurals import pluralize
+from sot_tui.engine.client import TakeBackSecrets
 from sot_tui.screens import show
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.base_screen import Dialog
@@ -22,7 +23,7 @@ from sot_tui.screens.widgets.field import TextField
 from sot_tui.screens.widgets.lines import LineList, StyledTextSpan, fit_span
 from sot_tui.screens.widgets.status_lines import KeyHintLine, StatusMessageLine
 from sot_tui.wire.machines import adding, stored
-from sot_tui.wire.machines.removal import REMOVAL_FACTS
+from sot_tui.wire.machines.removal import REMOVAL_FACTS, SECRETS_FACT
 from sot_tui.wire.machines.status import LoginFailed, NotInstalledOnMachine
 
 if TYPE_CHECKING:
@@ -141,17 +142,33 @@ class MachinesDialog(Dialog[str]):
     @work(group="machine", exit_on_error=False)
     async def action_remove(self) -> None:
         name = self._selected_machine_name
-        connections = self._connections
         if await self.push_screen_and_await_result(
-            ConfirmDialog(self.machine_state, f"Remove {name}?", REMOVAL_FACTS, "Remove")
+            ConfirmDialog(self.machine_state, f"Remove {name}?", (SECRETS_FACT, *REMOVAL_FACTS), "Remove")
         ):
-            try:
-                await asyncio.to_thread(stored.remove_machine, connections.home, connections.environ, name)
-            except (SotError, OSError) as error:
-                self._show_failure(f"{name} was not removed", error)
-            else:
-                await connections.reload_machine_list()
-                self.machine_state.show_success(f"Removed {name}")
+            # The app owns the worker, so that closing this dialog does not leave the removal half done.
+            self.app.run_worker(self._remove_machine(name), group="machine", exit_on_error=False)
+
+    async def _remove_machine(self, name: str) -> None:
+        connections = self._connections
+        self._show_progress(f"Removing {name} …")
+        secrets = await self.dashboard.local.client.run_command(TakeBackSecrets(name))
+        self._show_progress("")
+        remaining = (f"Any secrets that you sent: {secrets.error}",) if secrets.error else secrets.remaining
+        if remaining and not self.is_open:
+            self.machine_state.show_error(f"{name} was not removed, because this remains there: {remaining[0]}")
+            return
+        if remaining:
+            lines = tuple(("Remains", line) for line in remaining)
+            question = ConfirmDialog(self.machine_state, f"Remove {name} and leave these there?", lines, "Remove")
+            if not await self.push_screen_and_await_result(question):
+                return
+        try:
+            await asyncio.to_thread(stored.remove_machine, connections.home, connections.environ, name)
+        except (SotError, OSError) as error:
+            self._show_failure(f"{name} was not removed", error)
+        else:
+            await connections.reload_machine_list()
+            self.machine_state.show_success(f"Removed {name}")
 
     @work(group="machine", exit_on_error=False)
     async def action_add(self) -> None:

@@ -22,7 +22,7 @@ Examples:
   sot-tui machine add atlas                     show the agents on atlas in this machine's list
   sot-tui machine add me@10.0.0.7 --name gpu    choose the name under which it is listed
   sot-tui machine list                          show the machines, and whether they answer
-  sot-tui machine remove atlas                  stop showing its agents; they keep running
+  sot-tui machine remove atlas                  take back your secrets, and stop showing its agents
 
 Usage: sot-tui machine add HOST [--name NAME] [--install]
        sot-tui machine list [--json]
@@ -69,7 +69,8 @@ def main(argv: list[str]) -> int:
 
 def _remove_machine(home: CommHome, name: str) -> int:
     machine = stored.find_machine(stored.list_machines(home, os.environ), name)
-    copies = _describe_copies(machine.name) if machine else []  # first, since a link finds its machine in the list
+    # First, since a link finds its machine in the list.
+    copies = _take_back_secrets(home, machine.name) if machine else []
     removed = stored.remove_machine(home, os.environ, name)
     ssh.close_shared_connection(home, os.environ, removed)
     print_result(f"Removed {removed.name}")
@@ -78,14 +79,24 @@ def _remove_machine(home: CommHome, name: str) -> int:
     return ExitCode.OK
 
 
-def _describe_copies(machine: str) -> list[tuple[str, str]]:
-    from sot_tui.servers import links  # noqa: PLC0415  (`machine serve` runs for every connection)
+def _take_back_secrets(home: CommHome, machine: str) -> list[tuple[str, str]]:
+    """Return labelled lines that name the machine's copies, and say what has become of their secrets."""
+    from sot_tui.servers import links, secrets  # noqa: PLC0415  (`machine serve` runs for every connection)
+    from sot_tui.servers.connection import Server  # noqa: PLC0415  (as above)
 
     try:
         on_machine = [link for link in links.read_links(os.environ) if link.machine == machine]
+        if not on_machine:
+            return []
+        with Server(home, machine) as server:
+            removed, remaining = secrets.take_back_secrets(server)
     except SotError as error:
-        return [("Copies", f"Not known: {error.message}")]
-    return [("Copy", f"{link.copy}, of {link.project}") for link in on_machine]
+        return [("Copies", f"Not known, so any secrets in them remain: {error.message}")]
+    return [
+        *(("Copy", f"{link.copy}, of {link.project}") for link in on_machine),
+        *(("Deleted", line) for line in removed),
+        *(("Remains", line) for line in remaining),
+    ]
 
 
 def _find_usage_error(action: str, operands: list[str], args: options.ParsedArgs) -> str | None:
