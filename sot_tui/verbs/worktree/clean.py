@@ -44,7 +44,7 @@ Usage: sot-tui worktree-clean [--dry-run] [--ignored] [SHORTNAME...]
   --ignored    also remove worktrees that contain ignored files, such as build output or .env
   --discard    also remove uncommitted and unmerged work, and print the command that brings it back
   --caches     remove no worktree; after asking, delete what is idle of the check folders and tools' caches
-               of all projects, and the recordings of removed agents. Agents cannot use it
+               of all projects, the search index, and what removed agents have left. Agents cannot use it
 
 Run it inside the project. Only worktrees created by the dashboard or by worktree-new are removed, along with their
 branches, and only if their work is merged. --discard takes any worktree by its folder's name. Agents cannot use it.
@@ -224,10 +224,16 @@ def _discard_unfinished_worktrees(repo: git.Repository, wanted: Sequence[str], *
     return outcomes
 
 
+def _can_ask_user() -> bool:
+    return os.isatty(0) and not user_check.explain_why_caller_is_not_user(
+        get_current_comm_home(), os.environ, os.getpid()
+    )
+
+
 def _announce_teardown(path: str, command: str) -> None:
-    """As with the set-up, a new command is asked about only in a terminal. Raises RefusedError after a No."""
+    """Ask about a command that is not approved, which the guards let pass only if `_can_ask_user`."""
     if command:
-        if os.isatty(0) and not approval.ask_in_terminal(git.find_common_git_folder(path), "teardown", lambda: command):
+        if not approval.ask_in_terminal(git.find_common_git_folder(path), "teardown", lambda: command):
             raise RefusedError("its teardown was not run")
         print_stderr(f"Tearing down: {command}")
 
@@ -239,7 +245,8 @@ def _remove_worktree_and_branch(
     tree = state.tree
     try:
         teardown = "" if tree.missing or state.error else project.read_project_settings(tree.path).teardown
-        terms = terms._replace(consent=remove_worktree.RemovalConsent(teardown=teardown))
+        if teardown and _can_ask_user():
+            terms = terms._replace(consent=remove_worktree.RemovalConsent(teardown=teardown))
         if dry:
             return _rehearse_removal(repo, state, terms)
         announce = partial(_announce_teardown, tree.path, teardown)
