@@ -148,8 +148,8 @@ def test_folder_that_cannot_be_read_stays(tree, monkeypatch):
 def test_programs_in_a_nested_repositorys_settings_do_not_run(tree, build, name):
     trace = tree.shop.parent / "ran"
     build(
-        f"""{CLONE}; echo '* filter={name}' >.gitattributes; git add .; git commit -qm Filter; git push -q origin HEAD:side
-        mkdir -p .git/hooks; touch -t 200001010000 code
+        f"""{CLONE}; echo '* filter={name}' >.gitattributes; git add .; git commit -qm Filter
+        git push -q origin HEAD:side; mkdir -p .git/hooks; touch -t 200001010000 code
         printf '#!/bin/sh\\ntouch {trace}; cat' >.git/spy; chmod +x .git/spy; cp .git/spy .git/hooks/post-index-change
         for key in 'filter.{name}.clean' core.fsmonitor gpg.program; do git config "$key" "$PWD/.git/spy"; done"""
     )

@@ -88,7 +88,7 @@ class _Repository:
         self._git_folder = os.path.realpath(git_folder)
         self._folder = folder
         shared = os.fsdecode(Disk().read_if_exists(f"{self._git_folder}/commondir") or b"").rstrip("\n")
-        self._common = os.path.realpath(os.path.join(self._git_folder, shared))
+        self.common = os.path.realpath(os.path.join(self._git_folder, shared))
 
     def _run(self, *args: str, stdin: str = "", extra_env: dict[str, str] | None = None) -> str:
         location = (f"--git-dir={self._git_folder}", f"--work-tree={self._folder}")
@@ -113,12 +113,12 @@ class _Repository:
         if self._has_uncommitted_files():
             return "uncommitted files"
         # A git folder that is deleted too is judged as a whole, when the search reaches it.
-        others = ("--branches", "--remotes", "--tags")
-        if not paths.is_inside(self._common, doomed) and self._run(
-            "rev-list", "-n1", "--ignore-missing", "HEAD", "--not", *others, "--"
-        ):
-            return "commits that are on no branch"
-        return ""
+        if paths.is_inside(self.common, doomed):
+            return ""
+        stray = self._run(
+            "rev-list", "-n1", "--ignore-missing", "HEAD", "--not", "--branches", "--remotes", "--tags", "--"
+        )
+        return "commits that are on no branch" if stray else ""
 
     def _has_uncommitted_files(self) -> bool:
         filters = [key for key, _ in self._read_own_settings() if key.startswith("filter.")]
@@ -145,13 +145,13 @@ class _Repository:
     # -- commits -------------------------------------------------------------------------------------------------------
 
     def describe_work_in_history(self, doomed: str) -> str:
-        for checkout in worktrees.read_worktree_links(self._common).values():
+        for checkout in worktrees.read_worktree_links(self.common).values():
             if os.path.lexists(checkout) and not paths.is_inside(os.path.realpath(checkout), doomed):
                 return f"a worktree at {checkout}"
         if self._run("for-each-ref", "refs/stash"):
             return "a stash"
         sources: set[str] = set()
-        saved = "".join(f"^{commit}\n" for commit in self._iter_saved_tips(doomed, sources))
+        saved = "".join(f"^{commit}\n" for commit in self.iter_saved_tips(doomed, sources))
         # A source may have moved on, to commits that only it has.
         objects = {"GIT_ALTERNATE_OBJECT_DIRECTORIES": ":".join(f"{source}/objects" for source in sources)}
         listing = ("rev-list", "--ignore-missing", "--all", "--stdin")
@@ -163,23 +163,22 @@ class _Repository:
 
     def _are_all_from_clone(self, commits: set[str]) -> bool:
         """Return whether the reflog goes back to the clone, and shows that none of the commits was made here."""
-        if not self._run("rev-list", "-n1", "--ignore-missing", "HEAD", "--") or os.path.isdir(
-            f"{self._common}/worktrees"
-        ):
+        has_other_reflogs = os.path.isdir(f"{self.common}/worktrees")
+        if has_other_reflogs or not self._run("rev-list", "-n1", "--ignore-missing", "HEAD", "--"):
             return False
         reflog = self._run("log", "--walk-reflogs", "--no-show-signature", "--format=%H %gs", "HEAD", "--")
         moves = [line.partition(" ")[::2] for line in reflog.splitlines()]
         made_here = {commit for commit, action in moves if not action.startswith(_MOVES_WITHOUT_COMMIT)}
         return bool(moves) and moves[-1][1].startswith("clone: ") and commits.isdisjoint(made_here)
 
-    def _iter_saved_tips(self, doomed: str, visited: set[str]) -> Iterator[str]:
+    def iter_saved_tips(self, doomed: str, visited: set[str]) -> Iterator[str]:
         """Yield commits that exist outside `doomed`. Add the git folders that were asked to `visited`."""
-        if self._common in visited:
+        if self.common in visited:
             return
-        visited.add(self._common)
+        visited.add(self.common)
         listing = self._run("for-each-ref", "--format=%(refname) %(objectname)")
         refs = dict(line.split(" ") for line in listing.splitlines())
-        if not paths.is_inside(self._common, doomed):
+        if not paths.is_inside(self.common, doomed):
             yield from refs.values()
             return
         doubtful: list[str] = []
@@ -188,7 +187,7 @@ class _Repository:
                 if not self._outlasts(url, doomed):
                     doubtful.append(f"refs/remotes/{remote[1]}/")
                 if source := self._open_source(url):
-                    yield from source._iter_saved_tips(doomed, visited)
+                    yield from source.iter_saved_tips(doomed, visited)
         for name, commit in refs.items():
             # Cargo and uv fetch a single commit into refs/commit/.
             if name.startswith(("refs/remotes/", "refs/commit/")) and not name.startswith(tuple(doubtful)):
@@ -199,14 +198,14 @@ class _Repository:
         yield from self._read_lines("shallow")  # only a fetch cuts history short
 
     def _read_lines(self, name: str) -> list[str]:
-        return os.fsdecode(Disk().read_if_exists(f"{self._common}/{name}") or b"").splitlines()
+        return os.fsdecode(Disk().read_if_exists(f"{self.common}/{name}") or b"").splitlines()
 
     def _outlasts(self, url: str, doomed: str) -> bool:
         """Return whether the repository at `url` is on another machine, or in a folder that stays."""
         if re.match(r"[^/]+:", url) and not url.startswith("file://"):
             return True
         source = self._open_source(url)
-        return source is not None and not paths.is_inside(source._common, doomed)
+        return source is not None and not paths.is_inside(source.common, doomed)
 
     def _open_source(self, url: str) -> _Repository | None:
         """Return the repository at `url`, if that is a folder on this machine."""
