@@ -129,9 +129,9 @@ def test_pip_does_not_change_the_users_venv_even_if_it_is_active_or_named(shop, 
         archive.writestr("extra-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
         archive.writestr("extra-1.dist-info/RECORD", "")
     shop.save(shop.work, {"deps.sh": f"$1 -m pip install --no-index {wheel} && $1 -c 'import extra, shop'"})
-    shop.git("config", "sot-tui.setup", "sh deps.sh python")
+    shop.set_command("setup", "sh deps.sh python")
     shop.run("worktree-new", "a", **active)
-    shop.git("config", "sot-tui.setup", f"sh deps.sh {venv}/bin/python")
+    shop.set_command("setup", f"sh deps.sh {venv}/bin/python")
     assert "belongs to another checkout" in shop.run("worktree-new", "b", code=1)[1]
     assert not (site / "extra.py").exists()
 
@@ -140,7 +140,7 @@ def test_set_up_agent_and_shell_share_the_same_code_and_ports(shop, machine):
     install(shop, shop.work / ".venv")
     probe = f"{shop.work}/.venv/bin/python -c 'import shop; print(shop.__file__, '$SOT_PORT')' >>../seen; echo done$?\n"
     shop.save(shop.work, {"probe": probe})
-    shop.git("config", "sot-tui.setup", "sh probe")
+    shop.set_command("setup", "sh probe")
     tree = shop.new("a")
     machine.start()
     command = ["sh", "-c", "sh probe; exec cat"]

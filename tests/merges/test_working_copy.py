@@ -51,11 +51,9 @@ def test_another_port_block_is_assigned_and_kept_if_a_port_is_in_use_or_reserved
 
 
 def test_teardown_stops_each_server_of_the_set_up_and_the_worktree_is_removed(project, tmp_path):
-    project.git(
-        "config", "sot-tui.setup", f"sleep 100 >/dev/null 2>&1 & echo $! >pid.o; echo up $SOT_PORT >>{tmp_path}/log"
-    )
+    project.set_command("setup", f"sleep 100 >/dev/null 2>&1 & echo $! >pid.o; echo up $SOT_PORT >>{tmp_path}/log")
     project.git("config", "sot-tui.check", "kill -0 $(cat pid.o)")
-    project.git("config", "sot-tui.teardown", f"kill $(cat pid.o); echo down $SOT_PORT >>{tmp_path}/log")
+    project.set_command("teardown", f"kill $(cat pid.o); echo down $SOT_PORT >>{tmp_path}/log")
     project.save(project.new("a"), {"a": "a"})
     project.register_agent("a", last_seen=LONG_AGO)
     assert "Removed its worktree and branch" in project.merge("a")
@@ -67,7 +65,7 @@ def test_teardown_stops_each_server_of_the_set_up_and_the_worktree_is_removed(pr
 
 
 def test_worktree_stays_if_its_teardown_fails(project):
-    project.git("config", "sot-tui.teardown", "echo still in use; exit 3")
+    project.set_command("teardown", "echo still in use; exit 3")
     project.agent("a")
     assert "Its folder stays: its teardown failed (exit 3): still in use" in project.merge("a")
     assert "teardown failed" in project.run("worktree-clean", "--discard", "a", code=1)[0]
@@ -77,7 +75,7 @@ def test_worktree_stays_if_its_teardown_fails(project):
 @pytest.mark.parametrize("ignored", ["__pycache__/\n.venv/\nmade.lock\n", ""])
 def test_caches_and_set_up_files_do_not_block_clean_up_but_other_files_do(project, ignored):
     project.save(project.work, {".gitignore": f"data/\ndist/\n{ignored}"})
-    project.git("config", "sot-tui.setup", "mkdir .venv data dist; touch .venv/pyvenv.cfg data/seed dist/a made.lock")
+    project.set_command("setup", "mkdir .venv data dist; touch .venv/pyvenv.cfg data/seed dist/a made.lock")
     tree = project.new("a")
     project.register_agent("a", last_seen=LONG_AGO)
     project.write(tree, dict.fromkeys(("work", "src/__pycache__/a.pyc", ".venv/later", "dist/b", "data/results"), "x"))

@@ -61,24 +61,35 @@ def render_plan(proposal: MergeProposal, width: int) -> RenderedPlan:
     """
     if proposal.hands_over:
         return RenderedPlan(_render_hand_over(proposal, width))
-    commands = _list_command_facts(proposal)
     lines = _render_leading_facts(proposal, width)
-    has_summary = proposal.is_planned_for_request or not proposal.is_for_single_agent
-    if has_summary:
+    reports = []
+    if proposal.is_planned_for_request or not proposal.is_for_single_agent:
         lines += _render_summary(proposal, width)
-    # These follow the summary, so that a long landing pushes no warning out of sight.
-    words = _render_own_words(proposal, width) if proposal.is_for_single_agent else _render_subjects(proposal, width)
-    lines += words
-    rows_to_read = len(_NEWLINE.join(lines).split()) if words else 0
-    if has_summary:
-        lines += _render_reports(proposal, width)
-    if not proposal.is_summary:
-        for merge in proposal.planned_merges:
-            if not proposal.is_for_single_agent:
-                lines += _render_task_heading(proposal, merge, width)
-            facts = [fact for fact in _list_visible_facts(proposal, merge) if fact not in commands]
-            lines += _render_facts(facts, width)
-    return RenderedPlan(_NEWLINE.join(lines), rows_to_read)
+        reports = _render_reports(proposal, width)
+    # The words for commits follow the summary or the facts, so that they push no warning out of sight.
+    details = [] if proposal.is_summary else _render_details(proposal, width)
+    if proposal.is_for_single_agent:
+        words = _render_own_words(proposal, width)
+        to_read = [*lines, *details, *words]
+        rest = reports
+    else:
+        words = _render_subjects(proposal, width)
+        to_read = [*lines, *words]
+        rest = [*reports, *details]
+    rows_to_read = len(_NEWLINE.join(to_read).split()) if words else 0
+    return RenderedPlan(_NEWLINE.join([*to_read, *rest]), rows_to_read)
+
+
+def _render_details(proposal: MergeProposal, width: int) -> list[Content]:
+    """Render each task's own facts, without the commands that lead the plan."""
+    commands = _list_command_facts(proposal)
+    lines = []
+    for merge in proposal.planned_merges:
+        if not proposal.is_for_single_agent:
+            lines += _render_task_heading(proposal, merge, width)
+        facts = [fact for fact in _list_visible_facts(proposal, merge) if fact not in commands]
+        lines += _render_facts(facts, width)
+    return lines
 
 
 def do_commands_fit(proposal: MergeProposal, width: int, rows: int) -> bool:

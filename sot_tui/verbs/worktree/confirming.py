@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from sot_tui.base.options import ParsedArgs
+    from sot_tui.work.merges.plan import MergePlan
 
 _QUESTION = "Go ahead? [y/N]"
 _HOW_TO_APPROVE = f"run this in a terminal without --yes, or {approval.HOW_TO_ANSWER}"
@@ -61,6 +62,13 @@ class Confirmation:
         except OSError as error:
             raise RefusedError(f"The approval could not be saved: {describe_error(error)}") from error
         return True
+
+
+def list_landing_commands(plan: MergePlan, *, is_checked: bool) -> list[approval.ProjectCommand]:
+    """Return the commands that landing or pushing work may run. Hooks and lock files need the set-up too."""
+    settings = plan.settings
+    check = settings.check if is_checked else ""
+    return approval.list_commands(plan.common, check=check, setup=settings.setup, teardown=settings.teardown)
 
 
 def _show_question(title: str, notes: Sequence[str]) -> None:

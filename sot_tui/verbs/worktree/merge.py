@@ -104,8 +104,8 @@ Without GitHub or gh, the branch is pushed and the forge's address for opening t
 The exit code is 1 if any branch could not be merged. Uncommitted work is never removed.
 Only worktrees that sot-tui created are cleaned up; remove others with git worktree remove.
 --ask-agent needs an open dashboard or sotd. Without either, a shell that has joined sends a message.
-Only you may run this: it is refused below an agent, and in the terminals that sot-tui starts.
-With --yes or without a terminal, it stops at a set-up, check or teardown command that you have not approved.
+Only the user may run this: it is refused below an agent, and in the terminals that sot-tui starts.
+With --yes or without a terminal, it stops at a set-up, check or teardown command that is not approved.
 """
 _PREFIX = "sot-tui merge:"
 _ONLY_THE_USER = "only the user may merge, push or undo, in the dashboard or in a terminal that sot-tui did not start"

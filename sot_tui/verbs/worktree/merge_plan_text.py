@@ -9,6 +9,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.fleet.queries.branch_titles import add_titles_to_branches, collect_task_titles_by_folder, get_title
 from sot_tui.verbs.shared.console import write_stdout
+from sot_tui.verbs.worktree.confirming import list_landing_commands
 from sot_tui.work.merges import messages, order, passed_trees, wording
 from sot_tui.work.merges.plan import PULL_REQUEST
 from sot_tui.work.merges.wording import WHY_KEPT, FactRole
@@ -43,14 +44,12 @@ class PlannedMerge(NamedTuple):
         return has_effect and not wording.find_merge_blocker(self.plan, self.options)
 
     def list_commands(self) -> list[approval.ProjectCommand]:
-        """Return the project's commands that may run. Hooks and lock files need the set-up even without a check."""
+        """Return the project's commands that this merge may run."""
         plan = self.plan
-        settings = plan.settings
         if wording.has_work_to_merge(plan, self.options):
-            check = settings.check if self.options.check else ""
-            return approval.list_commands(plan.common, check=check, setup=settings.setup, teardown=settings.teardown)
+            return list_landing_commands(plan, is_checked=self.options.check)
         if wording.will_remove_worktree(plan, self.options):
-            return approval.list_commands(plan.common, teardown=settings.teardown)
+            return approval.list_commands(plan.common, teardown=plan.settings.teardown)
         return []
 
     def list_added_words(self) -> list[tuple[str, str]]:

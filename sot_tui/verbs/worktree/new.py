@@ -50,6 +50,7 @@ The base is fetched first; if the local branch is merely behind, the worktree st
 If you give --task or ARGS, or ran `sot-tui join`, the agent is started too; --no-row skips that.
 The task and ARGS work as in `sot-tui spawn`.
 The ignored files in `git config sot-tui.copy` and .worktreeinclude are copied, and `sot-tui.setup` runs first.
+A new or changed set-up command runs only once the user has approved it.
 Once the work is merged, `sot-tui worktree-clean` removes the worktree.
 """
 _PREFIX = "sot-tui worktree-new:"

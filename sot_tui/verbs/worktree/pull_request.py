@@ -10,11 +10,11 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.pulls.values import MERGED
 from sot_tui.verbs.shared.console import print_result, print_stderr, report_failure, write_stdout
+from sot_tui.verbs.worktree.confirming import list_landing_commands
 from sot_tui.work import checkout, git, project
 from sot_tui.work.pulls import description, plan as plans, steps, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep
 from sot_tui.work.pulls.tracking import PullRequestTracker
-from sot_tui.work.working_copy import approval
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from sot_tui.base.options import ParsedArgs
     from sot_tui.verbs.worktree.confirming import Confirmation
     from sot_tui.work.merges.context import MergeContext
-    from sot_tui.work.merges.plan import MergePlan
 
 _PREFIX = "sot-tui merge:"
 _METHODS = ("merge", "squash", "rebase")
@@ -82,7 +81,7 @@ def _confirm_and_take_step(
         agent.return_to_review()
     # A confirmation agrees to a forced push too, since the plan has shown it.
     asks = agent.confirmation.will_ask and not obstacle
-    commands = _list_commands(plan.checking) if plan.checking and options.check else []
+    commands = list_landing_commands(plan.checking, is_checked=options.check) if plan.checking else []
     if not obstacle and not agent.confirmation.confirm(wording.format_plan_title(plan), commands):
         raise RefusedError("Cancelled. Nothing was changed")
     with agent.showing_as_landing():
@@ -96,13 +95,6 @@ def _confirm_and_take_step(
         for line in result.output:
             print_stderr(sanitize_line(line))
     return _report_failure(result.message, result.fix_prompt, agent, args)
-
-
-def _list_commands(checking: MergePlan) -> list[approval.ProjectCommand]:
-    settings = checking.settings
-    return approval.list_commands(
-        checking.common, check=settings.check, setup=settings.setup, teardown=settings.teardown
-    )
 
 
 def _should_use_pull_request(context: MergeContext, folder: str, args: ParsedArgs, method: str) -> bool:
@@ -147,7 +139,9 @@ def _build_pull_request_options(plan: plans.PullRequestPlan, args: ParsedArgs, m
 
 
 def _print_plan(plan: plans.PullRequestPlan, options: steps.PullRequestOptions) -> None:
-    details = wording.list_pull_request_plan_details(plan, check=options.check, clean=options.clean)
+    details = wording.list_pull_request_plan_details(
+        plan, check=options.check, clean=options.clean, hooks=options.hooks
+    )
     if plan.step is PullRequestStep.OPEN and not plan.blocker:
         details.append(("Draft" if options.draft else "Title", options.title))
         details += [("Body" if index == 0 else "", line) for index, line in enumerate(options.body.splitlines())]
