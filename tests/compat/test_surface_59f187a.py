@@ -15,6 +15,7 @@ from sot_tui.screens.actions import KeyContext
 from sot_tui.work import checkout
 from tests.compat.release import document, key_paths, run
 from tests.compat.release_59f187a import COUPONS, SURFACE, WORKTREE, read_agent_start
+from tests.support.approvals import approve_commands
 from tests.support.polling import until
 
 FACTS = SURFACE["facts"]
@@ -97,6 +98,7 @@ def test_commands_keep_their_exit_codes_and_json_keys_with_a_daemon(stored, clau
     call("sot-tui answer {} --text 'not now'", stored.ids["snoozed"])
     call("sot-tui wait @operator-fixbox --reply {} --timeout 5 --json", asked, project="Docs")
     call("sot-tui ask @Work-fixbox 'Coffee?' --wait --timeout 0 --json", project="Docs")
+    approve_commands(worktree.top)  # that release ran them for a script without an approval
     for line in CALLS:
         if re.search(r"away o|answers o|answer 0|merge @shop", line):
             call(line)

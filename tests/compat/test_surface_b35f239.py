@@ -16,6 +16,7 @@ from tests.compat.surface import (
     observe_settings,
 )
 from tests.compat.test_old_client import HELLO, connection
+from tests.support.approvals import approve_commands
 from tests.support.polling import until
 
 READING_CALLS = (
@@ -64,6 +65,7 @@ WRITING_CALLS = (
 
 @pytest.fixture
 def running(shop):
+    approve_commands(shop.project)  # that release stored no approval for a check
     shop.start()
     wait_for_agent(shop, COUPONS, lambda agent: agent["state"] == "interrupted" and agent["usage"] and agent["session"])
     wait_for_agent(shop, TAX, lambda agent: agent["state"] == "done" and agent["session"])

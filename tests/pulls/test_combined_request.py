@@ -27,7 +27,7 @@ def add_tasks(project, names):
 
 def count_checks(project, tmp_path):
     """Give the project a check that notes each tree, and return a function that lists those."""
-    project.git("config", "sot-tui.check", f"git rev-parse HEAD^{{tree}} >>{tmp_path}/checked")
+    project.set_command("check", f"git rev-parse HEAD^{{tree}} >>{tmp_path}/checked")
     return lambda: (tmp_path / "checked").read_text().split()
 
 

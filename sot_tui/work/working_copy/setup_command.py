@@ -42,7 +42,9 @@ def read_pending_command(top: str) -> str:
 def read_approved_command(top: str) -> str:
     """Return the pending command, for a caller that cannot ask the user. Raises RefusedError if it is new."""
     command = read_pending_command(top)
-    approval.refuse_unapproved(approval.list_commands(git.find_common_git_folder(top), setup=command), _HOW_TO_APPROVE)
+    if command:
+        common = git.find_common_git_folder(top)
+        approval.refuse_unapproved(approval.list_commands(common, setup=command), _HOW_TO_APPROVE)
     return command
 
 

@@ -9,6 +9,7 @@ from tests.compat.release import document, run
 from tests.compat.release_59f187a import read_agent_start
 from tests.compat.release_b35f239 import COUPONS, DOCS, TAX
 from tests.compat.stored.test_stored_59f187a import installed
+from tests.support.approvals import approve_commands
 
 
 @pytest.mark.slow
@@ -62,6 +63,7 @@ def test_stored_merge_and_discard_can_both_be_undone(shop):
 
 
 def test_merge_checks_and_lands_with_the_stored_scratch_checkout(shop):
+    approve_commands(shop.project)  # that release stored no approval for a check
     code, output = run(f"sot-tui merge @{TAX} --keep --yes", "shop", both=True)
     assert (code, "the tax is nosmad" in output) == (1, True), output
     shop.run("merge", f"@{TAX}", "--keep", "--no-check", "--yes")

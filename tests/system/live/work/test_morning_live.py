@@ -117,6 +117,6 @@ def test_twenty_tasks_land_in_two_rounds(machine, subscribe):
     messages = git(night.project, "log", "--first-parent", "--format=%B%x00", "-20").split("\0")[:-1]
     subjects = [message.strip().partition("\n")[0].lower() for message in messages]
     assert sorted(subject.removeprefix("merge ").strip('"') for subject in subjects) == sorted(NAMES)
-    assert all("Do it for us." in message for message in messages)
+    assert not any("Do it for us." in message for message in messages)
     assert len(git(night.project, "reflog", "main").splitlines()) == 4
     assert list(night.tree("").parent.iterdir()) == []
