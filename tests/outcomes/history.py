@@ -39,12 +39,12 @@ def end_turn(project, name):
     recording.record_work(str(project.tree(name)), label(name)._replace(finished_at=time.time()))
 
 
-def read_plan(project, name, folder=None):
+def read_plan(project, name, folder=None, *, key=None):
     """Return why a new plan would leave out a task's line, or None if it would plan it."""
     common = os.path.realpath(folder / ".git") if folder else get_common(project)
     listed = [str(project.tree(name))]
     earlier = EarlierTasks(os.path.dirname(common), (), judging.read_current_records(common), listed)
-    task = earlier.find(f"line of {name}")
+    task = earlier.find(key or f"line of {name}")
     return task and task.state
 
 

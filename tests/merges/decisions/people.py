@@ -44,6 +44,8 @@ class User:
     def __init__(self, project, machine):
         self._project = project
         self._machine = machine
+        self.handles = {}
+        """The agents' handles by the names of their tasks, where the two differ."""
 
     def accept(self, *names):
         for name in names:
@@ -57,16 +59,23 @@ class User:
         self._decide("reopen_task", name)
 
     def unblock(self, name):
-        return self._machine.run_engine_command("unblock_task", agent=name)
+        return self._machine.run_engine_command("unblock_task", agent=self._get_handle(name))
 
     def go_on(self, name, *others, without=()):
-        for task in (name, *others):
-            wait_until_listed(self._machine, task)
-        return self._machine.run_engine_command("follow_tasks", agent=name, predecessors=others, without=without)
+        agent, *predecessors = map(self._get_handle, (name, *others))
+        unwanted = list(map(self._get_handle, without))
+        wait_until_listed(self._machine, agent, *predecessors)
+        return self._machine.run_engine_command(
+            "follow_tasks", agent=agent, predecessors=predecessors, without=unwanted
+        )
+
+    def _get_handle(self, name):
+        return self.handles.get(name, name)
 
     def _decide(self, command, name, **fields):
-        wait_until_listed(self._machine, name)
-        outcome = self._machine.run_engine_command(command, agent=name, **fields)
+        agent = self._get_handle(name)
+        wait_until_listed(self._machine, agent)
+        outcome = self._machine.run_engine_command(command, agent=agent, **fields)
         assert outcome["good"], outcome
 
 
