@@ -40,7 +40,7 @@ LOCAL_STEPS = STEPS | {"merge_by_hand": 3, "rename_target": 1}
 REQUEST_STEPS = STEPS | {"land": 6, "change_branch": 5, "end_request": 2}
 HAZARDS = ("mark", "resolve", "skip_hook", "rewrite_gitignore", "purge")
 """The steps that put something in a landing's way which the user has not read, or does not want."""
-GATE_SEEDS = (2, 11)
+GATE_SEEDS = (4, 25)
 """One lands locally and one through pull requests. Each of their hazards must take effect."""
 
 

@@ -223,7 +223,10 @@ class World:
         rejected = [other for other in task.below if other.decision == "rejected"]
         if not rejected or task.decision == "rejected":
             return
-        assert read_phases(self.project)[task.agent.handle] == "needs_you"
+        phase = read_phases(self.project)[task.agent.handle]
+        if phase != "needs_you" and not all(other.can_be_stacked for other in rejected):
+            return  # a rebase has dropped the rejected commits that it has, so it may land without a move
+        assert phase == "needs_you", phase
         outcome = self.user.unblock(task.name)
         assert outcome["sentence"].startswith("Moved"), outcome
         for moved in (task, *task.below):
@@ -437,8 +440,7 @@ class World:
             else:
                 git("rm", "-q", f"{name}-key")
                 git("commit", "-q", "--amend", how)
-        git("reflog", "expire", "--expire=now", "--all")
-        git("gc", "-q", "--prune=now")
+        self.prune(expires_reflogs=True)
         assert (task.agent.folder / f"{name}-key").exists()
         task.hazards.add("purge")
         task.can_be_stacked = False
@@ -461,11 +463,16 @@ class World:
             self.check()
 
     def collect(self, _):
-        if self.dice.random() < 0.3:
+        self.prune(expires_reflogs=self.dice.random() < 0.3)
+        self.check()
+
+    def prune(self, *, expires_reflogs):
+        self.machine.stop()  # `--prune=now` would also delete the objects that the daemon is just writing
+        if expires_reflogs:
             self.log.append("  reflogs expired")
             self.project.git("reflog", "expire", "--expire=now", "--all")
         self.project.git("gc", "-q", "--prune=now")
-        self.check()
+        self.machine.start()
 
     # -- the colleague -------------------------------------------------------------------------------------------------
 
