@@ -48,7 +48,7 @@ class ArrivedWork:
         if files := private_files.find_private_files_in_commits(project, project, self._offer.old, commits):
             return f"This work adds {wording.describe_private_files(files)}. That never lands"
         earlier = set(commits) - {task.tip for task in self._offer.tasks} - {self._offer.new}
-        if hook_verdict.select_refused_commits(self._common, earlier):
+        if hook_verdict.has_refused_commit(self._common, earlier):
             return "This work has an earlier commit that your hook has refused, which only a squash leaves out"
         return None
 
@@ -72,8 +72,10 @@ class ArrivedWork:
         except MergeStoppedError as stopped:
             result = stopped.result
             if result.has_refused_files:
-                tips = {task.tip for task in offer.tasks}.intersection(self._list_commits())
-                hook_verdict.record_refused_commits(self._common, tips)
+                commits = set(self._list_commits())
+                tips = {task.tip for task in offer.tasks if task.has_work}
+                # After a rebase, it is not known which of the copies stand for the tips.
+                hook_verdict.record_refused_commits(self._common, tips if tips.issubset(commits) else commits)
             cause = pick_failure_line(result.output)
             raise RefusedError(f"{result.message}: {cause}" if cause else result.message) from stopped
 

@@ -71,8 +71,17 @@ def update_dropped_commits(checkout: Checkout, tip: str) -> Checkout:
         return checkout
     finder = base_branch.BaseBranchFinder(GitReader(checkout.top), checkout.common)
     origin = base_branch.read_worktree_origin(checkout.git_folder)
-    base = finder.find_base(checkout.branch, checkout.head, origin, git_folder=checkout.git_folder)
+    base = finder.find_base(
+        checkout.branch, checkout.head, origin, git_folder=checkout.git_folder, target=checkout.base
+    )
     return checkout._replace(dropped=base.dropped, known_tips=finder.list_consulted_tips() | {tip})
+
+
+def aim_at_branch(checkout: Checkout, target: str) -> Checkout:
+    """Return the checkout with `target` as its base, and with what that has dropped. Raises UnreadableError."""
+    if target == checkout.base:
+        return checkout
+    return update_dropped_commits(checkout._replace(base=target, known_tips=frozenset()), checkout.head)
 
 
 def find_dropped_commits(checkout: Checkout, former_head: str) -> tuple[str, ...]:

@@ -86,8 +86,11 @@ def test_commit_in_place_keeps_other_files_and_staged_versions_when_a_hook_forma
     repo.install_hook("pre-commit", "echo formatted | tee -a one >>two; rm .gitignore; git add --update")
     repo.install_hook("post-commit", f"pwd >>{repo.log}")
     (result,) = repo.land(build_task(repo.plan(repo.main, chosen=["one"]), clean=True, commit_message="Edit"))
-    assert (result.message, repo.read_log()) == ("Committed 1 file to main", [str(repo.main)])
-    assert repo.git("show", "main:one", "main:two").split() == ["chosen", "formatted", "two", "formatted"]
+    assert (result.message, repo.read_log()) == (
+        "Committed 1 file to main. Your pre-commit hook edited one",
+        [str(repo.main)],
+    )
+    assert repo.git("show", "main:one", "main:two").split() == ["chosen", "formatted", "two"]
     assert [(repo.main / name).read_text() for name in ("one", "two")] == ["chosen\nformatted\n", "mine\n"]
     saved = repo.git("for-each-ref", "--format=%(objectname)", "refs/sot-tui/reflog")
     assert repo.git("show", f"{saved}:one", ":one").split() == ["staged", "chosen", "formatted"]

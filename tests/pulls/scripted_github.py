@@ -31,8 +31,15 @@ BOB = {"login": "bob"}
 def local_plan(**fields):
     """Return the parts of a local merge plan that a pull request plan uses."""
     defaults = {"keep_reason": "", "rows": (), "target": "main", "settings": ProjectSettings(check="make test")}
-    fields = {**defaults, "source": Worktree("/none/a", "wt/a", "c2"), **fields}
-    return SimpleNamespace(**fields, _replace=lambda **changes: local_plan(**fields | changes))
+    fields = {
+        **defaults,
+        "commits": SimpleNamespace(fork="c1"),
+        "common": "/none/.git",
+        "source": Worktree("/none/a", "wt/a", "c2"),
+        **fields,
+    }
+    methods = {"has_hook": lambda _: False, "_replace": lambda **changes: local_plan(**fields | changes)}
+    return SimpleNamespace(**fields, **methods)
 
 
 def node(head="c2", **fields):

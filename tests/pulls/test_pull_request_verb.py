@@ -45,7 +45,7 @@ def test_copied_file_is_never_pushed_until_no_commit_has_it(shop, github):
     shop.write(shop.work, {"key.o": "walrus\n"})
     shop.git("config", "sot-tui.copy", "key.o")
     tree = shop.agent("a")
-    shop.save(tree, {".gitignore": ""})
+    shop.save(tree, {".gitignore": "", "key.o": (tree / "key.o").read_text()})
     shop.git("rm", "--quiet", "key.o", at=tree)
     shop.git("commit", "-qm", "Take the key out", at=tree)
     assert "would publish key.o, a copy of your ignored file" in shop.merge("a", "--pr", code=1)

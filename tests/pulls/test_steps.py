@@ -15,6 +15,7 @@ from sot_tui.engine.pulls import worker
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.pulls.values import MERGED, PullRequestStatus
 from sot_tui.verbs.worktree import merge, pull_request
+from sot_tui.verbs.worktree.confirming import Confirmation
 from sot_tui.work import remove_worktree, worktrees
 from sot_tui.work.merges import cleanup, workbench
 from sot_tui.work.merges.context import MergeContext, MergeFailureReason, MergeStoppedError
@@ -166,20 +167,19 @@ def test_worker_pushes_nothing_unless_the_plan_is_the_confirmed_one(world, hub):
     engine = SimpleNamespace(list_agents_with_folders=tuple, call_engine_function=lambda *_, **__: None)
     command = RunPlannedPullRequestStep("a", steps.compute_plan_fingerprint(UPDATE))
     with pytest.raises(RefusedError, match="changed since you looked"):
-        worker._run_confirmed_pull_request_step(engine, hub.home, "/none/a", command)
+        worker._run_confirmed_pull_request_step(engine, hub.home, "/none/a", command, is_script=False)
     assert world.done == []
 
 
-def run_command(world, plan, *words, agrees=False):
-    """Run `sot-tui merge` in the terminal `own`, and return its exit code or its refusal."""
+def run_command(world, plan, *words):
+    """Run `sot-tui merge` for a user who agrees to nothing, and return its exit code or its refusal."""
     world.plan = plan
+    args = command_line.parse_args(words, merge.USAGE)
     agent = pull_request.AgentBeingMerged(
-        "/none/a", None, world.done.append, lambda _: agrees, "own", lambda: None, nullcontext
+        "/none/a", None, world.done.append, Confirmation(args), lambda: None, nullcontext
     )
     try:
-        return pull_request.run_pull_request_flow_if_needed(
-            world.context, agent, command_line.parse_args(words, merge.USAGE)
-        )
+        return pull_request.run_pull_request_flow_if_needed(world.context, agent, args)
     except RefusedError as refused:
         return refused.message
 
@@ -194,7 +194,6 @@ def run_command(world, plan, *words, agrees=False):
         (FORCE, ["--pr", "--yes"], True, "1"),
         (MERGE, ["--pr"], False, "0"),
         (UPDATE._replace(blocker="No", fix_prompt="Fix it"), ["--pr"], False, "1"),
-        (CLEAN_UP._replace(removal=local_plan(rows=[SimpleNamespace(row="own", name="a")])), ["--pr"], False, "0"),
     ],
 )
 def test_command_does_nothing_that_was_not_asked_for(world, hub, monkeypatch, plan, words, has_terminal, outcome):

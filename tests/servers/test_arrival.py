@@ -107,7 +107,7 @@ def test_arrived_work_is_held_to_the_rules_of_any_landing(laptop):
     laptop.commit({"gates/pre-commit": "#!/bin/sh\necho found a key; ! git diff --cached | grep -q '^+walrus'\n"})
     laptop.configure({"core.hooksPath": "gates", "user.name": "Test", "user.email": "test@example.org"})
     laptop.receive({"deploy": "walrus\n", "gates/pre-commit": laptop.script("hook")})
-    refused = laptop.offer._replace(tasks=(SimpleNamespace(tip=laptop.offer.new),))
+    refused = laptop.offer._replace(tasks=(SimpleNamespace(tip=laptop.offer.new, has_work=True),))
     with pytest.raises(RefusedError, match="The pre-commit hook refused the commit: found a key"):
         ArrivedWork(str(laptop.project), "main", refused).run_hooks(laptop.context)
     assert laptop.ran == []

@@ -10,7 +10,7 @@ from sot_tui.fleet.merges import find_unresolved_merge
 from sot_tui.pulls.values import CLOSED
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.merges.commit_dialog import CommitDialog
-from sot_tui.screens.merges.other_marked import OtherMarkedAgents
+from sot_tui.screens.merges.other_tasks import OtherTasks
 from sot_tui.screens.merges.plan_dialog import MergeDialog, open_commit_dialog, open_fetch_dialog
 from sot_tui.screens.merges.queue_dialog import MergeQueueDialog
 from sot_tui.screens.pulls.dialog import PullRequestDialog
@@ -137,6 +137,6 @@ def open_merge_dialog(
         machine,
         *identities,
         follow=len(entries) == 1,
-        other_marked=OtherMarkedAgents(others, already_queued),
+        other_tasks=OtherTasks(others, already_queued),
     )
     app.push_screen(dialog, continue_with_next_machine)

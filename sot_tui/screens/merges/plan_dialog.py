@@ -29,7 +29,7 @@ from sot_tui.screens.merges import plan_buttons, plan_scope, plan_text
 from sot_tui.screens.merges.commit_dialog import CommitDialog
 from sot_tui.screens.merges.form import MergeForm
 from sot_tui.screens.merges.landing_dialog import UPDATING, LandingDialog
-from sot_tui.screens.merges.other_marked import OtherMarkedAgents
+from sot_tui.screens.merges.other_tasks import OtherTasks
 from sot_tui.screens.merges.plan_frame import MergePlanFrame
 from sot_tui.screens.merges.plan_scope import PlanScope
 from sot_tui.screens.merges.proposal import ONE_EACH, MergeProposal
@@ -64,7 +64,7 @@ class MergeDialog(LandingDialog):
         follow: bool = True,
         method: str = "",
         into: str = "",
-        other_marked: OtherMarkedAgents | None = None,
+        other_tasks: OtherTasks | None = None,
         on_sent: Callable[[], object] | None = None,
         open_commit: Callable[[str], object] | None = None,
     ) -> None:
@@ -85,7 +85,7 @@ class MergeDialog(LandingDialog):
         self._follows_merge = follow
         self.reason = ""
         """Why the dialog has opened, if the user has not asked for it."""
-        self._other_marked = other_marked or OtherMarkedAgents()
+        self._other_tasks = other_tasks or OtherTasks()
         self._asked_projects: set[str] = set()
         """The repositories whose set-up question has been considered, so that a new plan does not ask it again."""
         self._form = MergeForm(machine_state, self._proposal, self._handle_choice_changed, self._replan_for_choice)
@@ -250,8 +250,8 @@ class MergeDialog(LandingDialog):
         plan_scope.name_tasks(self._proposal, self.machine_state.fleet, planned)
 
     def _can_be_replaced(self) -> bool:
-        # Marked agents on other machines get their dialogs after this one, and would be silently skipped.
-        return self.is_active and not self._other_marked.later_dialogs
+        # Accepted tasks on other machines get their dialogs after this one, and would be silently skipped.
+        return self.is_active and not self._other_tasks.later_dialogs
 
     def _can_skip_to_pull_request(self) -> bool:
         """Return whether one agent's pull request dialog can replace this one without a question."""
@@ -336,7 +336,7 @@ class MergeDialog(LandingDialog):
         self._form.disabled = self._busy_text not in {"", UPDATING}
         self._frame.show_heading(
             self.machine_state.prefix_title_with_machine(proposal.dialog_title),
-            self._render_other_marked_agents(),
+            self._render_other_tasks(),
             self._text_width,
             shows_form=not self._running_batch,
             shows_outcome=not self._output.lines,
@@ -347,7 +347,7 @@ class MergeDialog(LandingDialog):
         self._frame.show_body(self._output.lines, status, self._text_width, is_busy=bool(self._busy_text))
         self._show_buttons()
 
-    def _render_other_marked_agents(self) -> Content:
+    def _render_other_tasks(self) -> Content:
         proposal = self._proposal
         can_confirm = bool(proposal.build_merge_requests()) and not proposal.reason_no_merge_can_start
         # The next machine's dialog opens only after merges have been queued from this one.
@@ -355,9 +355,7 @@ class MergeDialog(LandingDialog):
         will_continue = may_queue_merges and not proposal.hands_over
         passed = [] if self._running_batch else self._find_entries(self._list_others_that_passed())
         weakened = self._find_entries(self._list_others_with_weakened_checks())
-        return self._other_marked.render(
-            self._text_width, will_continue=will_continue, passed=passed, weakened=weakened
-        )
+        return self._other_tasks.render(self._text_width, will_continue=will_continue, passed=passed, weakened=weakened)
 
     def _show_buttons(self) -> None:
         """Label each button with what it would do now, and hide those whose action is refused."""

@@ -113,14 +113,24 @@ class BaseBranchFinder:
         self._dropped: dict[str, list[str]] = {}
 
     def find_base(
-        self, branch: str, head: str, origin: WorktreeOrigin | None, *, with_dropped: bool = True, git_folder: str = ""
+        self,
+        branch: str,
+        head: str,
+        origin: WorktreeOrigin | None,
+        *,
+        with_dropped: bool = True,
+        git_folder: str = "",
+        target: str = "",
     ) -> BaseBranch:
-        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached."""
+        """Return the base of a linked worktree that is at the commit `head`. `branch` is empty if it is detached.
+
+        `target` is another branch that it is to be merged into. What that has dropped is not the worktree's either.
+        """
         base = self._find_base_recursively(branch, head, origin, frozenset())
         if not (head and with_dropped):
             return base
         origin = origin or worktrees.WorktreeOrigin(base.name, "")
-        dropped = self._list_dropped_commits(branch, head, origin, base.name, git_folder)
+        dropped = self._list_dropped_commits(branch, head, origin, (base.name, target), git_folder)
         return base._replace(dropped=tuple(dict.fromkeys(dropped)))
 
     def list_consulted_tips(self) -> frozenset[str]:
@@ -128,18 +138,18 @@ class BaseBranchFinder:
         return frozenset(tip for branch in self._branches.values() for tip in (branch.commit, *branch.remotes.values()))
 
     def _list_dropped_commits(
-        self, branch: str, head: str, origin: WorktreeOrigin, base: str, git_folder: str
+        self, branch: str, head: str, origin: WorktreeOrigin, others: Sequence[str], git_folder: str
     ) -> list[str]:
         """List the commits in the history of `head` that any branch below it has dropped, down to the final target.
 
-        `base` is the branch's present base, which its origin may not name.
+        `others` are branches that its origin may not name, such as its present base.
         """
         taken = kept_reflog.list_taken_commits(self._reader, git_folder) if git_folder and origin.start else ()
         finder = DroppedCommitFinder(self._reader, branch, head, origin.start, taken)
         dropped = finder.select_borrowed(origin.dropped)
         nearer = list[str]()
         searched = {branch}
-        for name in filter(None, (origin.builds_on, origin.base, *origin.fallbacks, base)):
+        for name in filter(None, (origin.builds_on, origin.base, *origin.fallbacks, *others)):
             parent = self._read_branch_refs_following_rename(name)
             if not parent.commit or parent.name in searched:
                 continue
@@ -156,7 +166,7 @@ class BaseBranchFinder:
             self._dropped[task.name] = []  # the origins may form a cycle
             origin = self._read_branch_worktree_origin(task) or worktrees.WorktreeOrigin("", "", tuple(bases))
             git_folder = worktrees.read_gitdir_from_dot_git_file(task.folder) if task.folder else ""
-            self._dropped[task.name] = self._list_dropped_commits(task.name, task.commit, origin, "", git_folder)
+            self._dropped[task.name] = self._list_dropped_commits(task.name, task.commit, origin, (), git_folder)
         return self._dropped[task.name]
 
     def list_base_branch_chain(self, name: str) -> tuple[str, ...]:

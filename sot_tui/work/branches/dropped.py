@@ -97,7 +97,7 @@ class DroppedCommitFinder:
             borrowed.add(self._start)
         # A purge leaves no reflog of the parent. Then a commit is also told by its amended form, which the parent has.
         taken_tips = {item.commit for item in self._taken if item.is_from(parent.name)}
-        if self._has_reflog_expired():
+        if self._branch and refs.has_expired(self._read_reflog()):
             taken_tips |= {commit for commit, facts in unmerged.items() if facts.identity in on_parent}
         taken_tips &= unmerged.keys() - own
         # No reflog lists these if it has expired, or if they reached the parent only as a squash that is gone again.
@@ -156,10 +156,6 @@ class DroppedCommitFinder:
 
     def _list_rebase_targets(self) -> set[str]:
         return {commit for entry in self._read_reflog() for commit in _REBASE_TARGET.findall(entry.action)}
-
-    def _has_reflog_expired(self) -> bool:
-        reflog = self._read_reflog()
-        return bool(self._branch) and not (reflog and reflog[-1].action.startswith("branch: Created"))
 
     def _read_reflog(self) -> list[refs.ReflogEntry]:
         if self._reflog is None:

@@ -122,6 +122,11 @@ def read_reflog(reader: GitReader, ref: str, git_folder: str = "") -> list[Reflo
     return [ReflogEntry(commit, int(at), identity, action) for commit, at, identity, action in entries]
 
 
+def has_expired(reflog: Sequence[ReflogEntry]) -> bool:
+    """Return whether a branch's reflog no longer goes back to the branch's creation."""
+    return not (reflog and reflog[-1].action.startswith("branch: Created"))
+
+
 def list_identities_of_commits_made(reflog: Sequence[ReflogEntry]) -> set[str]:
     return {entry.identity for entry in reflog if entry.action.startswith(_COMMIT_ACTIONS)}
 

@@ -97,13 +97,11 @@ def list_superseded_snapshots(folder: str, branch: str, left_out: Collection[str
     snapshots = [commit for commit, owner in read_records(reader).owners.items() if owner == branch]
     if not snapshots:
         return []
-    # An earlier branch may have had the same name.
-    tips = {entry.commit for entry in refs.read_reflog(reader, refs.HEADS + branch)}
-    return [
-        commit
-        for commit in snapshots
-        if git.read_output(folder, "rev-parse", f"{commit}^") in tips and not holds_any_file(folder, commit, left_out)
-    ]
+    reflog = refs.read_reflog(reader, refs.HEADS + branch)
+    if not refs.has_expired(reflog):  # an earlier branch may have had the same name
+        tips = {entry.commit for entry in reflog}
+        snapshots = [commit for commit in snapshots if git.read_output(folder, "rev-parse", f"{commit}^") in tips]
+    return [commit for commit in snapshots if not holds_any_file(folder, commit, left_out)]
 
 
 def record_landings(folder: str, results: Mapping[str, str]) -> None:

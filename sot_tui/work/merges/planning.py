@@ -72,7 +72,7 @@ def plan_merge(  # noqa: PLR0913  (all but the first four are optional keywords)
     """
     try:
         source, target = _find_source_checkout(folder, into)
-        work_tree = source._replace(base=target)
+        work_tree = checkout.aim_at_branch(source, target)
         if for_request and work_tree.base == work_tree.branch:
             raise RefusedError(f"It works on {work_tree.branch} itself, so it has no branch for a pull request")
         plan = _plan_with_upstream(work_tree, all_occupants, fetcher, for_request=for_request)
@@ -416,7 +416,7 @@ def _has_private_history(work_tree: checkout.Checkout, user_checkout: str, commi
     earlier = [commit.id for commit in commits.own if commit.id != work_tree.head]
     if not earlier:
         return False
-    if hook_verdict.select_refused_commits(work_tree.common, earlier):
+    if hook_verdict.has_refused_commit(work_tree.common, earlier):
         return True
     return bool(private_files.find_private_files_in_commits(work_tree.top, user_checkout, commits.start, earlier))
 

@@ -171,7 +171,7 @@ def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
             blocker=f"{checkout.branch} would publish {describe_private_files(files)}. That is never pushed",
             fix_prompt=prompts.build_take_out_private_files_prompt(checkout.branch, files, fork),
         )
-    if hook_verdict.select_refused_commits(checkout.common, set(commits) - {checkout.head}):
+    if hook_verdict.has_refused_commit(checkout.common, set(commits) - {checkout.head}):
         return plan._replace(
             blocker=f"{checkout.branch} would publish an earlier commit that your hook has refused. Squash it first",
             fix_prompt=prompts.build_replace_refused_commits_prompt(checkout.branch, fork),
@@ -273,7 +273,7 @@ def _find_branch_checkout(folder: str, into: str) -> Checkout:
         raise RefusedError(
             f"{checkout.branch} has no base to merge into. Name another branch with sot-tui merge --into"
         )
-    return checkout._replace(base=checkout.base or into)
+    return checkouts.aim_at_branch(checkout, into or checkout.base)._replace(base=checkout.base or into)
 
 
 def _strip_remote_prefix(branch: str, layout: remotes.RepositoryRemotes) -> str:

@@ -104,11 +104,13 @@ def test_daemon_takes_over_the_stored_day(running):
     assert_kept_text_of_a_finished_task_stays_out_of_its_commit(running)
 
 
-def test_interrupted_merge_lands_with_the_text_that_the_user_saw(whole_day):
+def test_interrupted_merge_lands_without_its_stored_task_text(whole_day):
     (whole_day.home / "hold").unlink()
     whole_day.start()
     wait_for_merges(whole_day, feed="merged")
-    assert "List the ten newest posts." in git(whole_day.home / "src/blog", "log", "-1", "--format=%B")
+    message = git(whole_day.home / "src/blog", "log", "-1", "--format=%B")
+    assert message[0] == "Add blog-wt-feed"
+    assert "List the ten newest posts." not in message
 
 
 def test_agent_is_resumed_with_the_model_that_was_chosen(whole_day):

@@ -6,16 +6,18 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import short_hash
 from sot_tui.work import git
+from sot_tui.work.branches import refs
 from sot_tui.work.merges import hooks, inspection, locking
 from sot_tui.work.merges.context import MergeStoppedError
 from sot_tui.work.merges.vetting import hook_runner
+from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Collection
 
     from sot_tui.work.merges.scratch import ScratchWorktree
 
@@ -111,18 +113,23 @@ def commit_edits(scratch: ScratchWorktree, change: WholeChange, edits: HookEdits
     return commit
 
 
-def record_refused_commits(common: str, commits: Iterable[str]) -> None:
+def record_refused_commits(common: str, commits: Collection[str]) -> None:
     """Remember that a hook has refused these commits' files. A later commit that takes a key out leaves it in them."""
-    folder = _get_refusals_folder(common)
-    os.makedirs(folder, exist_ok=True)
-    for commit in commits:
-        open(f"{folder}/{commit}", "wb").close()
+    os.makedirs(_get_refusals_folder(common), exist_ok=True)
+    for path in _name_refusal_files(common, commits):
+        open(path, "wb").close()
 
 
-def select_refused_commits(common: str, commits: Iterable[str]) -> set[str]:
-    with suppress(FileNotFoundError):
-        return set(os.listdir(_get_refusals_folder(common))).intersection(commits)
-    return set()
+def has_refused_commit(common: str, commits: Collection[str]) -> bool:
+    return os.path.isdir(_get_refusals_folder(common)) and any(
+        map(os.path.exists, _name_refusal_files(common, commits))
+    )
+
+
+def _name_refusal_files(common: str, commits: Collection[str]) -> list[str]:
+    """A commit is known by its author's time and its subject, which a rebase keeps."""
+    identities = refs.read_identities(GitReader(common), "--no-walk", *commits).values() if commits else ()
+    return [f"{_get_refusals_folder(common)}/{short_hash(identity)}" for identity in identities]
 
 
 def _get_refusals_folder(common: str) -> str:

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from sot_tui.pulls.values import CombinedRequest, CombinedTask, PullRequest
     from sot_tui.work.merges.context import MergeContext
 
+_SENT_REFS = "refs/sot-tui/sent"
+
 
 def fetch_upstream(request: CombinedRequest) -> str:
     """Fetch the branch that a request goes into. Return why that failed, or ""."""
@@ -85,11 +87,23 @@ def _name_tracking_ref(request: CombinedRequest) -> str:
     return f"{refs.REMOTES}{request.remote}/{request.branch}"
 
 
+def keep_sent_commit(request: CombinedRequest) -> None:
+    """Keep git from pruning the commit that was pushed, which no branch has once a colleague has rebased it."""
+    git.read_output(request.repository, "update-ref", f"{_SENT_REFS}/{request.branch}", request.commit)
+
+
+def _forget_request(
+    cache: PullRequestCache, common: str, request: CombinedRequest, returned: Sequence[ReturnedTask] = ()
+) -> None:
+    cache.forget_combined_request(common, request.branch, returned)
+    git.run(common, "update-ref", "-d", f"{_SENT_REFS}/{request.branch}")
+
+
 def follow_request(context: MergeContext, common: str, request: CombinedRequest) -> RequestEnd | None:
     """Fetch, and end the request if it has landed or was closed. None if it is open. Raises SotError or OSError."""
     cache = PullRequestCache(context.home, os.environ)
     if not any(os.path.isdir(task.folder) for task in request.tasks):
-        cache.forget_combined_request(common, request.branch)
+        _forget_request(cache, common, request)
         return None
     # A forge merges before it deletes the branch. In this order, a branch that is gone comes with its merge.
     is_gone = not request.number and _fetch_branch_or_find_it_gone(request)
@@ -122,7 +136,7 @@ def follow_request(context: MergeContext, common: str, request: CombinedRequest)
             for task in request.tasks
             if task.folder in end.returned
         ]
-        cache.forget_combined_request(common, request.branch, returned)
+        _forget_request(cache, common, request, returned)
     log_merge_event(context, request.repository, end.summary, succeeded=end.has_landed)
     return end
 
@@ -215,7 +229,7 @@ def withdraw_request(context: MergeContext, request: CombinedRequest) -> Request
     with locking.lock_repository(context, common):
         if _has_landed_for_certain(request, cache.read().get_pull(common, request.number)):
             raise RefusedError(f"It has been merged into {request.upstream_name}. Use git revert instead")
-        cache.forget_combined_request(common, request.branch)
+        _forget_request(cache, common, request)
     end = _let_go(request, "was withdrawn")
     log_merge_event(context, request.repository, end.summary, succeeded=True)
     return end

@@ -96,6 +96,7 @@ class _Sender:
         # It is stored before it is opened, so that another attempt updates this branch and pushes no second one.
         project = self._destination.project
         self._cache.store_combined_request(first.common, request, project)
+        following.keep_sent_commit(request)
         if project and request.number:
             message = f"Updated the pull request: {request.url}{self._comment_on_update(project, request)}"
         else:

@@ -20,7 +20,7 @@ _MAX_NAMES = 3
 _MAX_LINES = 3
 
 
-class OtherMarkedAgents(NamedTuple):
+class OtherTasks(NamedTuple):
     """The accepted tasks that are not in the current dialog's plan."""
 
     later_dialogs: Sequence[Sequence[AgentListEntry]] = ()

@@ -1,0 +1,64 @@
+"""What the target has lost, or a hook has refused, stays out, and work can still land after a purge."""
+
+import pytest
+
+from tests.merges.decisions.people import Colleague, list_files, start_task
+
+
+@pytest.mark.parametrize("purges", [False, True])
+@pytest.mark.parametrize("command", ["merge", "rebase"])
+def test_commit_that_another_target_has_lost_does_not_return(project, command, purges):
+    project.git("branch", "develop")
+    folder = project.agent("a")  # its base is main
+    project.git("switch", "-q", "develop")
+    project.save(project.work, {"rates": "2\n", "key": "secret\n"})
+    project.git(command, "develop", at=folder)
+    project.git("rm", "-q", "key")
+    project.git("commit", "-q", "--amend", "--no-edit")
+    if purges:
+        project.git("reflog", "expire", "--expire=now", "--all")
+    project.git("switch", "-q", "main")
+    project.merge("a", "--into", "develop", "--yes")
+    assert project.git("show", "develop:a") == "a\n"
+    assert not project.git("log", "--format=%s", "develop", "--", "key")
+
+
+def test_refused_commit_does_not_land_after_a_rebase(project):
+    hook = project.work / ".git/hooks/pre-commit"
+    project.write(hook.parent, {hook.name: "#!/bin/sh\n! git diff --cached | grep '^+secret'\n"})
+    folder = project.agent("a", {"a": "a\n", "key": "secret\n"})
+    hook.chmod(0o755)
+    project.merge("a", "--yes", code=1)
+    project.git("rm", "-q", "key", at=folder)
+    project.git("commit", "-qm", "Take out the key", at=folder)
+    project.save(project.work, {"news": "news\n"})
+    project.git("rebase", "main", at=folder)  # as our own conflict prompt asks; going on from a task does the same
+    project.merge("a", "--yes")
+    assert not project.git("log", "--full-history", "--format=%s", "main", "--", "key")
+
+
+@pytest.mark.parametrize("command", ["merge", "rebase"])
+def test_follower_lands_with_the_task_below_after_a_purge(project, command):
+    below = start_task(project, "a")
+    project.write(below, {"a": "1\n"})
+    project.save(start_task(project, "b", "a"), {"b": "b\n"})
+    project.save(below, {"a": "1\n2\n"})
+    project.save(project.work, {"news": "news\n"})
+    project.git(command, "main", at=below)
+    project.git("reflog", "expire", "--expire=now", "--all")
+    project.box.run("merge", "@a", "@b", "--squash", "--yes")
+    assert "b" in list_files(project)
+
+
+def test_request_is_followed_after_its_pushed_commit_was_pruned(project, tmp_path):
+    colleague = Colleague(project, tmp_path)
+    project.agent("a")
+    project.merge("a", "--together", "--yes")
+    colleague.commit("main", {"news": "news\n"})
+    colleague.update_branch("rebase")
+    project.git("fetch", "-q")
+    project.git("reflog", "expire", "--expire=now", "--all")
+    project.git("gc", "-q", "--prune=now")
+    colleague.merge_request("rebase")
+    project.merge("a", "--together", "--yes")
+    assert not project.tree("a").exists()
