@@ -45,7 +45,8 @@ def test_no_resolution_undoes_another_when_conflicts_are_sent_back_together(mach
     order = [line.split() for line in merges.read_text().splitlines()]
     assert [branch for _, branch in order] == ["main", *(f"wt/{name}" for name, _ in order[:2])]
     until(lambda: [line["check"]["conflicts"] for line in night.lines().values() if line["check"]] == [[]] * 3)
-    assert [file.path for file in review_folder(night.tree(order[2][0])).files] == ["rates"]
+    last = order[2][0]
+    assert [file.path for file in review_folder(night.tree(last)).files] == [last, "rates"]  # nobody has read either
 
     assert "3 land together" in " ".join(land().split())
     assert sorted((night.project / "rates").read_text().split()) == ["=", *"abcd", "rates"]

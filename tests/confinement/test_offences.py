@@ -103,7 +103,7 @@ def test_work_stays_confined_when_it_is_brought_back_or_built_on_but_its_name_do
     assert not marks.is_marked(str(folder))
 
 
-def test_tasks_own_hooks_get_the_users_rights_only_in_a_confirmed_landing(project, shop):
+def test_users_hook_sees_a_task_only_in_a_confirmed_landing_and_the_tasks_own_never_judge_it(project, shop):
     log = Path.home() / "hooks-ran"
     shop.use(check="true")
     project.git("config", "core.hooksPath", ".hooks")
@@ -113,13 +113,17 @@ def test_tasks_own_hooks_get_the_users_rights_only_in_a_confirmed_landing(projec
     shop.check("a")
     shop.add("b", {"b": "b\n"}, after="a")
     shop.check("b")
-    project.commit("newer")
+    project.write(project.work, {".hooks/commit-msg": f"#!/bin/sh\necho mine >>{log}\n"})
+    (project.work / ".hooks/commit-msg").chmod(0o755)
+    project.git("add", ".hooks")
+    project.git("commit", "--no-verify", "-qm", "Add a hook")
     assert "your hooks run only in the real merge" in project.merge("a", "--commit", "--dry-run", "--check")
     project.run("worktree-clean", "b", "--discard")
     project.run("worktree-new", "b", "--restore")
     assert not log.exists()
     project.merge("a", "--commit", "--squash", "--yes")
-    assert "pre-commit" in log.read_text()
+    assert log.read_text().split()[:2] == ["mine", "mine"]  # for the commit of its files, and for the squash
+    assert "pre-commit" not in log.read_text()
 
 
 def test_users_post_checkout_hook_runs_confined_on_a_sandboxed_tasks_work(project, shop, belongings):

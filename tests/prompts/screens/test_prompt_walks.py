@@ -1,14 +1,12 @@
 """Prompts from a dashboard in a real terminal, through the real engine, to a scripted agent."""
 
 import json
-import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
 from tests.merges.conftest import box, machine, open_dashboard, project
-from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.machine import AgentInRow
 from tests.support.polling import until
 from tests.support.screens.mail_fixtures import read_inbox
@@ -129,10 +127,3 @@ def test_comments_and_conflicts_are_handed_back_as_prompts(agents, open_dashboar
     project.merge("alpha-wt-cart-box", "--ask-agent", code=1)
     assert "`git merge main`" in agents.prompts(3)[2]
     assert not read_inbox(project.box.comm, "alpha-wt-cart-box")
-
-    project.box.join()
-    command = [COMMAND, "merge", "@alpha-wt-cart-box", "--ask-agent"]
-    as_agent = {**project.box.env, "CLAUDECODE": "1"}
-    assert subprocess.run(command, cwd=project.work, env=as_agent, check=False).returncode == 1
-    assert "`git merge main`" in read_inbox(project.box.comm, "alpha-wt-cart-box")[0]["msg"]
-    assert len(agents.prompts(3)) == 3

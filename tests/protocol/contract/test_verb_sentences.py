@@ -478,7 +478,7 @@ def test_help_lists_every_verb_and_nothing_else(run: Verbs) -> None:
     supporting |= {"copy_links"}
     supporting |= {"landing_notice", "merge_fleet", "merge_selection", "server_merge", "sent_projects"}
     supporting |= {"combined_request", "merge_plan_text", "merge_undo", "merge_usage", "decisions", "proposing"}
-    supporting |= {"arrived_work"}
+    supporting |= {"arrived_work", "confirming"}
     verbs = (parts for parts in files if parts[0] != "shared" and parts[-1] not in supporting)
     modules = {".".join(("sot_tui.verbs", *parts)) for parts in verbs}
     assert modules == set(map(cli.subcommand_module_name, set(cli.VERBS) - set(cli.EXTERNAL_MODULES)))
