@@ -10,6 +10,7 @@ never called: the user is shown the command to run.
 from __future__ import annotations
 
 import os
+import re
 import sys
 from contextlib import suppress
 from enum import Enum
@@ -74,7 +75,7 @@ _PROXY_VARIABLES = (
     "ALL_PROXY",
     "NO_PROXY",
 )
-"""Proxy variables, copied for push notifications unless they contain credentials."""
+"""Proxy variables, copied for push notifications without their credentials."""
 _SECRET_VARIABLES = ("STEWARD_NTFY_URL", "STEWARD_NTFY_TOKEN")
 """Never written to a service file. The variable of the same name plus `_FILE` names a file with the value."""
 _TOPIC_VARIABLE = "STEWARD_NTFY_URL"
@@ -174,10 +175,9 @@ def _select_service_variables(environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment variables to write into the service file."""
     variables = {name: environ[name] for name in _COPIED_VARIABLES if environ.get(name)}
     for name in _PROXY_VARIABLES:
-        url = environ.get(name, "")
-        has_credentials = "@" in url  # as in http://user:password@proxy
-        if url and not has_credentials:
-            variables[name] = url
+        if url := environ.get(name):
+            # Without the variable, the service would bypass the proxy. Without the password, the proxy refuses it.
+            variables[name] = re.sub(r"(^\w+://)?.*@", r"\1", url)
     # The service manager starts the daemon in a different working directory, where a relative path would not work.
     for name in map(_secret_file_variable_name, _SECRET_VARIABLES):
         if name in variables:

@@ -205,6 +205,14 @@ def _flag_worktree_if_locked_or_missing(tree: Worktree) -> Worktree:
     return tree._replace(locked=tree.locked or os.path.lexists(f"{find_git_folder(tree.path)}/locked"))
 
 
+def find_checkout_root(folder: str) -> str:
+    """Return the nearest folder at or above `folder` that has a `.git`, or "/". Git is not run."""
+    folder = os.path.realpath(folder) if os.path.isabs(folder) and os.path.isdir(folder) else "/"
+    while folder != "/" and not os.path.lexists(f"{folder}/.git"):
+        folder = os.path.dirname(folder)
+    return folder
+
+
 def find_git_folder(path: str) -> str:
     """Return a worktree's own git folder, or "" if git fails."""
     own = _find_usual_git_folder(path)

@@ -110,6 +110,7 @@ def remove(
             else:
                 recording.record_removal(common, record.id, state.base)
     side_folders.delete_orphans(side_folders.CACHES)
+    side_folders.delete_orphans(side_folders.REVIEWED)
     return result
 
 

@@ -15,6 +15,8 @@ SCRATCH = "scratch"
 """The kind of side folder that holds a repository's scratch worktree."""
 CACHES = "caches"
 """The kind that holds what one worktree's tools have stored."""
+REVIEWED = "reviewed"
+"""The kind that holds the versions of a worktree's uncommitted files that the user has seen, as git objects."""
 SHARED_GIT = "shared-git"
 """The kind that holds what set-ups have done to a repository's git hooks and settings."""
 _OWNER_LINK = "repository"
@@ -34,6 +36,16 @@ def create(kind: str, owner: str) -> str:
     with suppress(FileExistsError):
         os.symlink(owner, f"{path}/{_OWNER_LINK}")
     return path
+
+
+def change_owner(kind: str, old: str, new: str) -> None:
+    """Let a side folder follow its owner, which has moved. Raises OSError."""
+    source = get_path(kind, old)
+    target = get_path(kind, new)
+    if os.path.isdir(source) and not os.path.lexists(target):
+        os.rename(source, target)
+        delete_path(f"{target}/{_OWNER_LINK}")
+        create(kind, new)
 
 
 def read_owners(kind: str) -> dict[str, str]:

@@ -1,5 +1,8 @@
 """The clean-up after a merge: when agents are ended and the worktree is removed, and when it stays."""
 
+import os
+from pathlib import Path
+
 import pytest
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
@@ -8,11 +11,12 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.comm import registry
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.work import git, remove_worktree, worktrees
+from sot_tui.work.decisions import recording
 from sot_tui.work.merges import cleanup, steps
 from sot_tui.work.merges.cleanup import find_reason_to_keep_worktree
 from sot_tui.work.merges.plan import MergeOptions
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
-from tests.merges.prepared import raising, with_commits
+from tests.merges.prepared import build_task, raising, with_commits
 from tests.support.screens.real_engine import put_entries
 
 pytestmark = pytest.mark.guard
@@ -27,6 +31,21 @@ def predict(repo, *present, committed=False, consent=NO_CONSENT, tree=None):
     return cleanup.predict_reason_to_keep_worktree(
         repo.home, plan.repo, tree or plan.source, "main", present, committed=committed, consent=consent
     )
+
+
+def test_copies_of_reviewed_files_go_with_their_worktree(repo):
+    def list_copies():
+        return {path.parent.name + path.name for path in Path(os.environ["XDG_STATE_HOME"]).rglob("objects/??/*")}
+
+    blobs = {}
+    for name in "ab":
+        repo.write(repo.tree(name), {"sub/key": f"walrus {name}\n"})
+        recording.take_snapshot(os.environ, str(repo.tree(name) / "sub"))
+        blobs[name] = repo.git("hash-object", "sub/key", at=repo.tree(name))
+        repo.write(repo.tree(name), {"sub/key": None})
+    assert list_copies() >= set(blobs.values())
+    assert "Removed its worktree" in repo.land(build_task(repo.plan(repo.a, clean=True), clean=True))[0].message
+    assert list_copies() & set(blobs.values()) == {blobs["b"]}
 
 
 def test_cleanup_prediction_ends_only_an_idle_agent_in_our_terminal(repo, comm_home):

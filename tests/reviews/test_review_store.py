@@ -96,4 +96,4 @@ def test_later_worktree_does_not_inherit_the_review_of_a_folder_that_was_gone(tm
 def test_read_only_review_stores_its_objects_elsewhere():
     os.makedirs(stored := f"{reviews_folder(os.environ)}/objects")
     with closing(ReviewDiffReader(os.environ, writes=False)) as reader:
-        assert reader._choose_object_folder() != stored
+        assert reader._choose_object_folder("/") != stored

@@ -19,7 +19,7 @@ from sot_tui.base.json_file import JsonFile
 from sot_tui.base.text import short_hash
 from sot_tui.fleet.agent_keys import make_unplanned_task_id
 from sot_tui.fleet.planned.task_file import read_task_file
-from sot_tui.work import git, project, worktrees
+from sot_tui.work import git, project, side_folders, worktrees
 from sot_tui.work.decisions import recording
 from sot_tui.work.working_copy import approval
 
@@ -203,6 +203,7 @@ class MovedTasks:
                 )
                 if os.path.lexists(source) and not os.path.lexists(target):
                     os.rename(source, target)
+            side_folders.change_owner(side_folders.REVIEWED, old, self._move.apply(old))
         with suppress(FileNotFoundError):
             for name in os.listdir(f"{self._state}/reviews"):
                 self._rewrite_file(f"{self._state}/reviews/{name}/worktree.json")

@@ -41,14 +41,7 @@ def list_agents_and_shells_in_checkout(
     top: str, all_occupants: Sequence[AgentOrShellInFolder]
 ) -> list[AgentOrShellInFolder]:
     """Return the agents and shells that are working in a checkout, excluding those in a nested checkout."""
-
-    def find_checkout_root(folder: str) -> str:
-        folder = os.path.realpath(folder) if os.path.isabs(folder) and os.path.isdir(folder) else "/"
-        while folder != "/" and not os.path.lexists(f"{folder}/.git"):
-            folder = os.path.dirname(folder)
-        return folder
-
-    return [occupant for occupant in all_occupants if find_checkout_root(occupant.folder) == os.path.realpath(top)]
+    return [occupant for occupant in all_occupants if git.find_checkout_root(occupant.folder) == os.path.realpath(top)]
 
 
 def find_checkouts_of_branch(repo: Repository, branch: str) -> list[Worktree]:

@@ -1,7 +1,7 @@
 """Reads snapshots, diffs and file contents for code reviews, and stores uncommitted work as git objects.
 
-The objects are kept outside the repository, in `tui/reviews/objects/`, so that a later review can compare with what the
-user saw. A read-only dashboard writes its objects to a temporary folder instead.
+The objects are kept outside the repository, so that a later review can compare with what the user saw. Those of a
+worktree go with it, and all others are in `tui/reviews/objects/`. A read-only dashboard uses a temporary folder.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from sot_tui.base import paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.work import changes, diff, git, tree_edits
+from sot_tui.work import changes, diff, git, side_folders, tree_edits
 from sot_tui.work.reviews import views
 from sot_tui.work.reviews.store import reviews_folder
 from sot_tui.work.timed_process import GitReader
@@ -37,7 +37,7 @@ class ReviewDiffReader:
     """Runs git for code reviews without writing to any repository. The methods block, and may run in parallel."""
 
     def __init__(self, environ: Mapping[str, str], *, writes: bool) -> None:
-        self._objects_folder = f"{reviews_folder(environ)}/objects"
+        self._shared_folder = f"{reviews_folder(environ)}/objects"
         self._may_write = writes
         self._temp_folder: TemporaryDirectory[str] | None = None
         self._temp_folder_lock = threading.Lock()
@@ -49,7 +49,7 @@ class ReviewDiffReader:
         `last` is the previous snapshot. If `.git` has not changed since then, only the files that `last` lists as
         changed are read again.
         """
-        snapshot = changes.read_git_snapshot(folder, store=self._choose_object_folder(), last=last)
+        snapshot = changes.read_git_snapshot(folder, store=self._choose_object_folder(folder), last=last)
         # `close` may have run while git was writing, and git may have recreated the folder since.
         if self._temp_folder and self._is_closed:
             self._temp_folder.cleanup()
@@ -96,16 +96,13 @@ class ReviewDiffReader:
         os.unlink(index_path)
 
     def remove_expired_objects(self) -> None:
-        """Remove the stored git objects that have not been used for a month."""
+        """Remove the stored git objects whose worktree is gone, or that have not been used for a month."""
         if not self._may_write:
             return
-        for folder, _, names in os.walk(self._objects_folder):
-            for name in names:
-                path = f"{folder}/{name}"
-                with suppress(OSError):
-                    age = time.time() - os.lstat(path).st_mtime
-                    if age > _OBJECT_EXPIRY_S:
-                        os.unlink(path)
+        side_folders.delete_orphans(side_folders.REVIEWED)
+        of_worktrees = (f"{path}/objects" for path in side_folders.read_owners(side_folders.REVIEWED))
+        for store in (self._shared_folder, *of_worktrees):
+            _remove_unused_files(store)
 
     def close(self) -> None:
         """Remove the temporary object folder, if one was used."""
@@ -113,15 +110,22 @@ class ReviewDiffReader:
         if self._temp_folder:
             self._temp_folder.cleanup()
 
-    def _choose_object_folder(self) -> str:
+    def _get_stored_folder(self, folder: str) -> str:
+        worktree = _find_worktree(folder)
+        return f"{side_folders.get_path(side_folders.REVIEWED, worktree)}/objects" if worktree else self._shared_folder
+
+    def _choose_object_folder(self, folder: str) -> str:
         """Create and return the folder for new objects: the stored one if it is writable, or else a temporary one."""
         import tempfile  # noqa: PLC0415  (slow to import)
 
         if self._may_write:
+            stored = self._get_stored_folder(folder)
             with suppress(OSError):  # the user learns of a disk error on saving a comment or a mark
-                paths.make_folder(Disk(), self._objects_folder)
-            if os.access(self._objects_folder, os.W_OK):
-                return self._objects_folder
+                if worktree := _find_worktree(folder):
+                    side_folders.create(side_folders.REVIEWED, worktree)
+                paths.make_folder(Disk(), stored)
+            if os.access(stored, os.W_OK):
+                return stored
         with self._temp_folder_lock:
             if self._temp_folder is None:
                 self._temp_folder = tempfile.TemporaryDirectory(prefix="sot-changes-", ignore_cleanup_errors=True)
@@ -129,7 +133,24 @@ class ReviewDiffReader:
 
     def _create_git_reader(self, work_tree: Checkout, timeout: float = 0) -> GitReader:
         reader = GitReader(work_tree.top, timeout or changes.TIMEOUT_S)
-        new_objects = self._choose_object_folder()
-        also_readable = [self._objects_folder] if os.path.isdir(self._objects_folder) else []
+        new_objects = self._choose_object_folder(work_tree.top)
+        stored = dict.fromkeys((self._get_stored_folder(work_tree.top), self._shared_folder))
+        also_readable = filter(os.path.isdir, stored)
         changes.redirect_git_object_writes(reader, work_tree, new_objects, *also_readable)
         return reader
+
+
+def _find_worktree(folder: str) -> str:
+    """Return the top of the linked worktree that contains `folder`, or "" if there is none."""
+    top = git.find_checkout_root(folder)
+    return top if os.path.isfile(f"{top}/.git") else ""
+
+
+def _remove_unused_files(store: str) -> None:
+    for folder, _, names in os.walk(store):
+        for name in names:
+            path = f"{folder}/{name}"
+            with suppress(OSError):
+                age = time.time() - os.lstat(path).st_mtime
+                if age > _OBJECT_EXPIRY_S:
+                    os.unlink(path)

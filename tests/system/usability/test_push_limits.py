@@ -89,11 +89,12 @@ def test_exempt_host_uses_no_proxy(host, exempt, direct):
     ) == direct
 
 
-def test_service_file_has_the_proxies_that_have_no_password():
+def test_service_file_has_the_proxies_without_their_passwords():
     text = services.build_service_file(
         {"https_proxy": "http://p:1", "http_proxy": "http://u:SECRET@p:1"}, "/sotd", "linux"
     ).text
     assert "https_proxy=http://p:1" in text
+    assert "http_proxy=http://p:1" in text
     assert "SECRET" not in text
 
 
