@@ -215,7 +215,8 @@ class LineCoverage(NamedTuple):
 def measure_line_coverage(copy: Path, tests: Sequence[str]) -> LineCoverage:
     """Run the tests once in a copy of the repository, and record which lines each executes."""
     (copy / "listener.py").write_text(_COVERAGE_PLUGIN, encoding="utf-8")
-    settings = "[run]\nsource = sot_tui\ndata_file = lines.db\n"
+    # The default core cannot tell which test runs a line.
+    settings = "[run]\nsource = sot_tui\ndata_file = lines.db\ncore = ctrace\n"
     (copy / "coverage.ini").write_text(settings, encoding="utf-8")
     arguments = ["-m", "coverage", "run", "--rcfile=coverage.ini", "-m", "pytest", "-q", "-p", "listener", "-p",
                  "no:cacheprovider", "-p", "no:randomly", "--timeout=600", *tests]  # fmt: skip
