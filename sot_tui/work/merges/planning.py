@@ -371,9 +371,17 @@ def plan_merge_of_committed_work(
         else:  # a merge that conflicts has no result, so measure the branch's own changes
             shortstat = _read_shortstat(top, commits.fork, tip)
 
+    defects = inspection.MergeResultDefects()
+    if changes:
+        since_start = changes if commits.start == onto else ()
+        defects = inspection.find_merge_result_defects(top, user_checkout, commits.start, result.tree, since_start)
+
     target_checkout = targets.TargetCheckout()
     if not for_request:
-        target_checkout = targets.inspect_target_checkout(repo, target, changes, all_occupants)
+        # A private file is never written, so the user must not be told to move their own out of its way.
+        private_names = {file.name for file in defects.private_files}
+        written = [change for change in changes if change.name not in private_names]
+        target_checkout = targets.inspect_target_checkout(repo, target, written, all_occupants)
         target_checkout = _ignore_obstacle_from_other_merge(target_checkout, target, target_tip)
     awaited_branch = target if waits_for_target else _find_owner_of_uncommitted_snapshot(repo, commits)
     if awaited_branch:
@@ -381,10 +389,6 @@ def plan_merge_of_committed_work(
         target_checkout = target_checkout._replace(blocker=blocker)
 
     config = dict(config_entries)
-    defects = inspection.MergeResultDefects()
-    if changes:
-        since_start = changes if commits.start == onto else ()
-        defects = inspection.find_merge_result_defects(top, user_checkout, commits.start, result.tree, since_start)
     return MergePlan(
         repo=repo,
         common=work_tree.common,

@@ -40,6 +40,19 @@ def test_committed_copy_is_named_and_sent_back(repo, is_original_gone):
 
 
 @pytest.mark.usefixtures("copied")
+@pytest.mark.parametrize("is_taken_out", [False, True])
+def test_original_is_not_in_the_way_of_a_committed_copy_while_other_files_are_uncommitted(repo, is_taken_out):
+    repo.commit(repo.a, {}, "Set up the build")
+    repo.write(repo.a, {"loose": "\n"})
+    if is_taken_out:
+        repo.write(repo.a, {".gitignore": ".env\n"})
+        repo.git("rm", "--cached", ".env", at=repo.a)
+    result = land(repo, commit_message="Rest")
+    assert result.failure is (None if is_taken_out else MergeFailureReason.UNFIT)
+    assert "walrus" not in repo.git("log", "--patch", "main")
+
+
+@pytest.mark.usefixtures("copied")
 def test_plan_names_an_edited_copy_before_it_is_committed(repo):
     repo.write(repo.a, {".env": f"{KEY}PORT=1\n"})
     plan = planning.foresee_refusals(repo.plan(repo.a), ())
