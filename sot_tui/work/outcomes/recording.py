@@ -146,7 +146,9 @@ class _WorktreeRecord:
         if not self._checkout.base or (work.is_unmerged and work.commit == record.commit):
             return record
         arrival = WorkArrival(self._checkout.common, record, self._checkout.base)
-        if not work.is_unmerged and arrival.holds_own_branch():
+        # The recorded commit may be a snapshot, whose files have been committed and merged since.
+        has_recorded_files = record.commit is not None and work.tree == record.tree
+        if not work.is_unmerged and (has_recorded_files or arrival.holds_own_branch()):
             files = record.files if work.tree == record.tree else None  # its last changes were never seen unmerged
             record = record._replace(head=self._checkout.head, commit=work.commit, tree=work.tree, files=files)
         elif not arrival.holds_recorded_work():

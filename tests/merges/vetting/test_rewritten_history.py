@@ -2,6 +2,8 @@
 
 import pytest
 
+from sot_tui.base.git.task_records import Outcome, read_task_records
+from sot_tui.work.outcomes import recording
 from tests.merges.decisions.people import Colleague, list_files, start_task
 
 
@@ -48,6 +50,15 @@ def test_follower_lands_with_the_task_below_after_a_purge(project, command):
     project.git("reflog", "expire", "--expire=now", "--all")
     project.box.run("merge", "@a", "@b", "--squash", "--yes")
     assert "b" in list_files(project)
+
+
+def test_files_that_are_committed_after_a_purge_and_merged_upstream_are_recorded_as_landed(repo):
+    repo.git("reset", "--quiet", repo.base, at=repo.a)
+    recording.record_work(str(repo.a))
+    repo.git("reflog", "expire", "--expire=now", "--all")
+    repo.git("update-ref", "refs/remotes/origin/main", repo.commit(repo.a, {}, "Finish"))
+    recording.record_work(str(repo.a))
+    assert [record.outcome for record in read_task_records(str(repo.git_folder))] == [Outcome.LANDED]
 
 
 def test_request_is_followed_after_its_pushed_commit_was_pruned(project, tmp_path):
