@@ -20,7 +20,7 @@ TRIAL_START = "This is only a trial of whether you can run the project's check."
 """Begins the prompt of a trial, which is no task of the user's."""
 BRANCH_UPKEEP_PROMPT = re.compile(
     r"Your branch \S+ (?:conflicts with|builds on work that has|adds conflict markers|points at submodule commits) "
-    r"|Your branch \S+ has (?:files that must stay on this machine:|a commit that my git hook has refused,)"
+    r"|Your branch \S+ has (?:files that must stay on this machine:|a commit that my git hook refuses,)"
     r"|Your branch is to land after "
     r"|Your work (?:is on a detached head,|cannot be merged while) "
     r"|Earlier commits of your branch \S+ were merged into "

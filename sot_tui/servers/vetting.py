@@ -13,7 +13,7 @@ from sot_tui.work.checks.output import pick_failure_line
 from sot_tui.work.merges import dry_run, hooks, inspection, plan as plans, wording, workbench
 from sot_tui.work.merges.commits import CommitsToMerge
 from sot_tui.work.merges.context import MergeStoppedError
-from sot_tui.work.merges.vetting import hook_verdict, private_files
+from sot_tui.work.merges.vetting import private_files
 from sot_tui.work.merges.vetting.hook_verdict import WholeChange
 from sot_tui.work.untrusted import checkout_guard
 
@@ -47,9 +47,6 @@ class ArrivedWork:
         commits = self._list_commits()
         if files := private_files.find_private_files_in_commits(project, project, self._offer.old, commits):
             return f"This work adds {wording.describe_private_files(files)}. That never lands"
-        earlier = set(commits) - {task.tip for task in self._offer.tasks} - {self._offer.new}
-        if hook_verdict.has_refused_commit(self._common, earlier):
-            return "This work has an earlier commit that your hook has refused, which only a squash leaves out"
         return None
 
     def list_hooks(self) -> list[str]:
@@ -71,11 +68,6 @@ class ArrivedWork:
             workbench.judge_finished_commits(context, self._build_plan(), change)
         except MergeStoppedError as stopped:
             result = stopped.result
-            if result.has_refused_files:
-                commits = set(self._list_commits())
-                tips = {task.tip for task in offer.tasks if task.has_work}
-                # After a rebase, it is not known which of the copies stand for the tips.
-                hook_verdict.record_refused_commits(self._common, tips if tips.issubset(commits) else commits)
             cause = pick_failure_line(result.output)
             raise RefusedError(f"{result.message}: {cause}" if cause else result.message) from stopped
 

@@ -4,7 +4,6 @@ import hashlib
 import os
 import shutil
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -107,16 +106,20 @@ def test_arrived_work_is_held_to_the_rules_of_any_landing(laptop):
     laptop.commit({"gates/pre-commit": "#!/bin/sh\necho found a key; ! git diff --cached | grep -q '^+walrus'\n"})
     laptop.configure({"core.hooksPath": "gates", "user.name": "Test", "user.email": "test@example.org"})
     laptop.receive({"deploy": "walrus\n", "gates/pre-commit": laptop.script("hook")})
-    refused = laptop.offer._replace(tasks=(SimpleNamespace(tip=laptop.offer.new, has_work=True),))
-    with pytest.raises(RefusedError, match="The pre-commit hook refused the commit: found a key"):
-        ArrivedWork(str(laptop.project), "main", refused).run_hooks(laptop.context)
-    assert laptop.ran == []
-    assert ArrivedWork(str(laptop.project), "main", refused).find_blocker() is None
 
-    for files, cause in (({"deploy": "fixed\n"}, "only a squash"), ({"up": Link("../home")}, "up, a link to ../home")):
+    def add(files):
         new = commit_files(laptop.server, files)
         git(laptop.project, "fetch", "-q", str(laptop.server), "main")
-        assert cause in ArrivedWork(str(laptop.project), "main", laptop.offer._replace(new=new)).find_blocker()
+        return ArrivedWork(str(laptop.project), "main", laptop.offer._replace(new=new))
+
+    work = ArrivedWork(str(laptop.project), "main", laptop.offer)
+    assert work.find_blocker() is None
+    with pytest.raises(RefusedError, match="The pre-commit hook refused the commit: found a key"):
+        work.run_hooks(laptop.context)
+    with pytest.raises(RefusedError, match="only a squash leaves out"):
+        add({"deploy": "fixed\n"}).run_hooks(laptop.context)
+    assert laptop.ran == []
+    assert "up, a link to ../home" in add({"up": Link("../home")}).find_blocker()
 
 
 def test_no_hook_runs_when_the_refs_of_a_local_task_are_cleaned_up(laptop):

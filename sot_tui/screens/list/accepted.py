@@ -19,7 +19,7 @@ from sot_tui.fleet.machine_keys import split_machine_and_key
 from sot_tui.fleet.overview import AgentListEntry, AgentListSection
 from sot_tui.fleet.queries.accepted_tasks import select_accepted_work
 from sot_tui.screens.merges import obstacle_text
-from sot_tui.screens.reviews.status_text import find_git_status
+from sot_tui.screens.reviews.status_text import does_merge_key_commit, find_git_status
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
@@ -47,6 +47,15 @@ def list_accepted(dashboard: DashboardState) -> list[AgentListEntry]:
         lambda line: line.sort_key.section <= AgentListSection.ACCEPTED, dashboard.all_agents.entries.values()
     )
     return select_accepted_work(lines, lambda line: find_git_status(dashboard.get_machine(line).fleet, line))
+
+
+def list_tasks_for_merge_key(dashboard: DashboardState, current: AgentListEntry | None) -> list[AgentListEntry]:
+    """Return the accepted tasks, or none if the key is to commit the `current` agent's files in the main checkout."""
+    git = find_git_status(dashboard.get_machine(current).fleet, current)
+    has_work = git is not None and git.can_merge and git.has_files_to_commit
+    if current and has_work and does_merge_key_commit(git, current) and not is_accepted(current):
+        return []
+    return list_accepted(dashboard)
 
 
 def accept(state: MachineState, line: AgentListEntry, git: GitStatus) -> None:

@@ -239,8 +239,9 @@ def _describe_ending_one_agent(agent: _AgentToEnd, discard: DiscardPreview | Non
     else:
         detail = ""
     takes = "Ends it and takes" if discard and agent.is_running else "Takes"
-    kept = "Unless you discard," if discard and not discard.blocker else "Nothing is deleted:"
-    facts.append(("Remove", f"{takes} it off the list{detail}."))
+    kept = "Unless you discard," if discard and not discard.blocker else "No work is deleted:"
+    recording = " Its terminal output is deleted." if agent.terminal else ""
+    facts.append(("Remove", f"{takes} it off the list{detail}.{recording}"))
     facts += _describe_busy_shells([agent], can_discard=discard is not None and not discard.blocker)
     if discard:
         facts += _describe_discarding(discard)
@@ -265,9 +266,9 @@ def _describe_ending_several_agents(agents: Sequence[_AgentToEnd]) -> list[tuple
     kept_shells = _describe_busy_shells(agents)
     shells = f", and closes the {'idle ' if kept_shells else ''}shells beside them" if has_shells else ""
     facts += [
-        ("Remove", f"Takes them off the list{shells}."),
+        ("Remove", f"Takes them off the list{shells}. Their terminal output is deleted."),
         *kept_shells,
-        ("On disk", "Nothing is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),
+        ("On disk", "No work is deleted: worktrees, branches, uncommitted files, conversations and messages stay."),
         *_describe_queued_prompts(agents),
     ]
     for number, agent in enumerate(agents):
@@ -321,7 +322,7 @@ def _describe_files_kept_on_disk(agent: _AgentToEnd) -> str:
 
 
 def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
-    """Return a phrase such as "conversation and terminal output", or "" if nothing is kept."""
+    """Return a phrase such as "conversation and messages", or "" if nothing is kept."""
     listed = agent.entry.agent
     session = listed.session
     unread = listed.mail.unread
@@ -330,8 +331,6 @@ def _describe_data_kept_after_ending(agent: _AgentToEnd) -> str:
     kept = []
     if has_ended or (session and session.transcript):
         kept.append("conversation")
-    if agent.terminal:
-        kept.append("terminal output")
     if not listed.label:
         kept.append(f"messages ({unread} unread)" if unread else "messages")
     if len(kept) > 1:

@@ -166,7 +166,7 @@ class AgentSelection:
     @property
     def entries_to_merge(self) -> list[AgentListEntry]:
         """The accepted tasks. Without any, the merge key takes the selected entry."""
-        return accepted.list_accepted(self._machine_state.dashboard)
+        return accepted.list_tasks_for_merge_key(self._machine_state.dashboard, self.selected_entry)
 
     def toggle_mark(self, is_possible: Callable[[str], bool] = lambda _: True) -> None:
         """Mark or unmark the selected agent.

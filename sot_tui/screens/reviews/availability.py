@@ -140,4 +140,5 @@ class ReviewAvailability:
 
     def _label_merge_key(self) -> str:
         dashboard = self._machine.dashboard
-        return label_merge_key(dashboard, accepted.list_accepted(dashboard), self._task.line)
+        line = self._task.line
+        return label_merge_key(dashboard, accepted.list_tasks_for_merge_key(dashboard, line), line)

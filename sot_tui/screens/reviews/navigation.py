@@ -20,6 +20,7 @@ from sot_tui.screens.base_screen import OPENING, ActionGroup, BaseScreen, in_wor
 from sot_tui.screens.reviews.diff_view import HEADER_ROW, DiffView
 from sot_tui.screens.widgets.field import TextField
 from sot_tui.work import diff
+from sot_tui.work.reviews.values import DiffRange
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,7 +74,13 @@ class DiffNavigation(ActionGroup):
             self.machine_state.show_success(f"That was the {'last' if direction > 0 else 'first'} change")
 
     def go_to_first_concern(self) -> None:
-        """Go to the first finding, or else to the first untested change. A page is read from its top instead."""
+        """Go to the first finding, or else to the first untested change. A page is read from its top instead.
+
+        If the user has accepted an earlier version, they have read the page, and it opens at what has changed since.
+        """
+        if self._loader.accepted and self._loader.range is DiffRange.SINCE_SEEN and self.diff.files:
+            self.diff.move_cursor(len(self.diff.page), 0)
+            return
         if self.diff.page:
             return
         paths = [file.path for file in self.diff.files]

@@ -541,7 +541,7 @@ class ChangesScreen(BaseScreen[None]):
 
         For the accepted tasks this screen is closed first, because their progress is shown in the agent list.
         """
-        entries = accepted.list_accepted(self.machine_state.dashboard)
+        entries = accepted.list_tasks_for_merge_key(self.dashboard, self.open_task.line)
         if entries:
             self._record_visit()
             self.dismiss()

@@ -21,8 +21,10 @@ from sot_tui.servers.outcomes import list_servers_with_open_tasks
 from sot_tui.verbs.shared.console import print_stderr
 from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import NO_ENGINE
-from sot_tui.work import git
+from sot_tui.work import git, project
+from sot_tui.work.checks import inputs
 from sot_tui.work.outcomes import way_back
+from sot_tui.work.working_copy.approval import HOW_TO_ANSWER
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -117,6 +119,9 @@ class ProjectTasks:
             state = "have passed" if wants_passed else "be accepted"
             return f"No work in this project is known to {state}, since {NO_ENGINE}"
         if wants_passed:
+            kind = inputs.find_unapproved_command(self._common, project.read_project_settings(self._common))
+            if kind:
+                return f"No work has passed, since the project's {kind} command is not approved; {HOW_TO_ANSWER}"
             return "No work in this project is known to have passed. `sot-tui list --json` has the checks"
         return "No accepted work in this project is ready to land. `sot-tui accept` accepts a task"
 

@@ -54,7 +54,7 @@ class CommitsToMerge(NamedTuple):
     boundary: str = ""
     """If there are `earlier_tips`, a commit whose history has all of the branch but its own work."""
     has_private_history: bool = False
-    """An earlier commit has a private file, or files that a hook has refused."""
+    """An earlier commit has a private file, or files that the `pre-commit` hook refuses."""
 
     @property
     def has_merges(self) -> bool:

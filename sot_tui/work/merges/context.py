@@ -78,8 +78,6 @@ class MergeResult(NamedTuple):
     """The branch of the combined pull request that the work was pushed to."""
     is_offered: bool = False
     """The work is in a server's copy, and lands once the project's own machine has fetched `commit`."""
-    has_refused_files: bool = False
-    """A hook has refused the work's files, as opposed to a message."""
 
 
 class MergeStoppedError(RefusedError):

@@ -22,7 +22,6 @@ from sot_tui.work.merges.build import BuiltMergeCommit
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merges.moving import BuiltTask
 from sot_tui.work.merges.records import log_merge_event
-from sot_tui.work.merges.vetting import hook_verdict
 from sot_tui.work.merges.vetting.hook_blame import LandingHooks
 from sot_tui.work.merges.workbench import Workbench
 from sot_tui.work.outcomes import recording
@@ -148,6 +147,7 @@ class _Landing:
         self._failures: dict[int, MergeResult] = {}
         self._before_commit: dict[int, tuple[MergeTask, str]] = {}
         """For each task whose files were committed: the task as it was, and the tree that its index had."""
+        self._squashed_for_hook: set[int] = set()
         self._is_rehearsal = False
         self._runs_commands = True
         self._bench = Workbench(context._replace(on_stage=self._report_stage), list(self._heads))
@@ -276,6 +276,8 @@ class _Landing:
         log_merge_event(
             self._context, plan.repo.project_path, f"{summary} ({old[:12]}..{new[:12]}){skipped}", succeeded=True
         )
+        if task.position in self._squashed_for_hook:
+            summary += ". It was squashed, to leave out an earlier commit that your pre-commit hook refuses"
         edited = [change.name for change in task.built.changes if change.name in self._hooks.edits.names]
         if edited:
             summary += f". Your pre-commit hook edited {join_names_with_limit(edited, 3)}"
@@ -364,7 +366,7 @@ class _Landing:
             for position in waiting:
                 chain.extend(self._try_building(position, chain, start))
             if blamed := self._hooks.find_culprit(chain):
-                self._handle_refusal(chain[blamed[0]].position, blamed[1])
+                self._take_commit_back(chain[blamed[0]].position)
                 checked_count = min(checked_count, blamed[0])
             else:
                 edited = self._hooks.add_edits(chain)
@@ -378,8 +380,8 @@ class _Landing:
             waiting = positions[positions.index(chain[culprit].position) + 1 :]
             del chain[culprit:]
 
-    def _handle_refusal(self, position: int, failure: MergeResult) -> None:
-        """Leave a task that a hook has refused as `git commit` would, and keep its commit out of any history."""
+    def _take_commit_back(self, position: int) -> None:
+        """Leave the files of a task that a hook has refused uncommitted, as `git commit` would."""
         if position in self._before_commit:
             committed = self._heads[position].source
             task, staged = self._before_commit.pop(position)
@@ -387,9 +389,6 @@ class _Landing:
             uncommitted.take_commit_back(committed, staged, task.plan.uncommitted_files, without_hooks)
             self._tasks[position] = task
             self._heads[position] = task.plan
-        plan = self._heads[position]
-        if failure.has_refused_files and plan.commits.own and not self._is_rehearsal:
-            hook_verdict.record_refused_commits(plan.common, [plan.source.head])
 
     def _list_with_predecessors(self, position: int) -> list[int]:
         positions = [position]
@@ -441,6 +440,11 @@ class _Landing:
             plan = plan._replace(hooks=(), result=result) if plan.settings.setup else plan
         if self._is_rehearsal and any(task.plan.is_sandboxed for task in self._tasks):
             plan = plan._replace(hooks=())  # only a landing that the user has confirmed gives that work their rights
+        if self._has_refused_commit(plan, options):
+            plan = plan._replace(commits=plan.commits._replace(has_private_history=True))
+            self._squashed_for_hook.add(position)
+            if options.method == plans.REBASE:  # its plan has not shown the task's subject
+                options = options._replace(subject="")
         built = BuiltMergeCommit(plan.onto, "", ())
         if plan.commit_subjects or plan.is_in_place:
             with _naming_opponents(plan, chain):
@@ -453,6 +457,13 @@ class _Landing:
         has_own_work = self._tasks[position].commit_count > 0
         is_cleared = not has_own_work and built.commit == plan.onto and steps.clears_unchanged_task(plan, options)
         return BuiltTask(position, plan, options, built, stands_for, has_own_work, is_cleared)
+
+    def _has_refused_commit(self, plan: MergePlan, options: MergeOptions) -> bool:
+        """Return whether the method would land an earlier commit that the `pre-commit` hook refuses."""
+        if plan.choose_method(options) == plans.SQUASH or hooks.PRE_COMMIT not in plan.hooks_to_run(options):
+            return False
+        commits = [commit.id for commit in plan.commits.own]
+        return bool(self._bench.find_refused_commit(plan, commits, plan.commits.fork, plan.source.head))
 
     def _commit_files(self, position: int, plan: MergePlan, replaced: set[str]) -> MergePlan:
         """Commit a task's uncommitted files, and return its new plan. A rehearsal's commit is on no branch."""

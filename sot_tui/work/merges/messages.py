@@ -14,7 +14,7 @@ from sot_tui.base.task_text import make_subject_from_report
 from sot_tui.base.text import sanitize_line
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches.landed import SQUASH_TRAILER
-from sot_tui.work.merges.plan import MERGE, REBASE
+from sot_tui.work.merges.plan import REBASE
 
 if TYPE_CHECKING:
     from sot_tui.work.merges.commits import OwnCommit
@@ -77,13 +77,12 @@ def describe_added_subject(plan: MergePlan, options: MergeOptions) -> str:
         return ""
     if plan.for_request and options.subject:
         return options.subject
-    method = plan.choose_method(options)
-    if options.message or method == REBASE:
+    if options.message or plan.choose_method(options) == REBASE:
         return ""
     commit_count = len(_list_authored_commits(plan))
     if commits_first:
         commit_count += 1
-    if not commit_count or (method == MERGE and _has_message_hook(plan, options)):
+    if not commit_count:
         return _format_git_subject(plan)
     return options.subject if _may_use_task_subject(plan, options, commit_count) else ""
 
@@ -118,8 +117,8 @@ def default_merge_message(plan: MergePlan, options: MergeOptions) -> str:
     subject = _choose_subject(plan, options)
     if not commits:
         return subject
-    if _has_message_hook(plan, options):  # such hooks know a merge by git's words
-        return f"{_format_git_subject(plan)}: {subject}"
+    if _has_message_hook(plan, options):  # such hooks know a merge by these words
+        return f'Merge "{subject}" into {plan.target}'
     # The task's only commit has this subject too, and release tools would list it twice.
     return f'Merge "{subject}"' if len(commits) == 1 else subject
 

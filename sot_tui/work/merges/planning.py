@@ -27,7 +27,7 @@ from sot_tui.work.merges import cleanup, dry_run, fast_forward, hooks, inspectio
 from sot_tui.work.merges.commits import CommitsToMerge, select_commits_to_merge
 from sot_tui.work.merges.plan import METHODS, MergePlan, find_repository, read_branch_tip
 from sot_tui.work.merges.upstream import NO_UPSTREAM, UpstreamFetcher
-from sot_tui.work.merges.vetting import hook_verdict, private_files
+from sot_tui.work.merges.vetting import private_files
 from sot_tui.work.pulls.tracking import PullRequestTracker
 from sot_tui.work.remove_worktree import NO_CONSENT, RemovalConsent
 
@@ -378,9 +378,7 @@ def plan_merge_of_committed_work(
 
     target_checkout = targets.TargetCheckout()
     if not for_request:
-        # A private file is never written, so the user must not be told to move their own out of its way.
-        private_names = {file.name for file in defects.private_files}
-        written = [change for change in changes if change.name not in private_names]
+        written = _leave_out_private_files(changes, defects)
         target_checkout = targets.inspect_target_checkout(repo, target, written, all_occupants)
         target_checkout = _ignore_obstacle_from_other_merge(target_checkout, target, target_tip)
     awaited_branch = target if waits_for_target else _find_owner_of_uncommitted_snapshot(repo, commits)
@@ -415,13 +413,19 @@ def plan_merge_of_committed_work(
     )
 
 
+def _leave_out_private_files(
+    changes: Sequence[inspection.ChangedPath], defects: inspection.MergeResultDefects
+) -> list[inspection.ChangedPath]:
+    """A private file is never written, so the user must not be told to move their own out of its way."""
+    private_names = {file.name for file in defects.private_files}
+    return [change for change in changes if change.name not in private_names]
+
+
 def _has_private_history(work_tree: checkout.Checkout, user_checkout: str, commits: CommitsToMerge) -> bool:
-    """The last commit is not looked at, since its files are those of the result, which is inspected and judged."""
+    """The last commit is not looked at, since its files are those of the result, which is inspected."""
     earlier = [commit.id for commit in commits.own if commit.id != work_tree.head]
     if not earlier:
         return False
-    if hook_verdict.has_refused_commit(work_tree.common, earlier):
-        return True
     return bool(private_files.find_private_files_in_commits(work_tree.top, user_checkout, commits.start, earlier))
 
 

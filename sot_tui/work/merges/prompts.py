@@ -161,14 +161,15 @@ def build_take_out_private_files_prompt(branch: str, files: Sequence[PrivateFile
     first = f"No commit may keep them, so first run `git reset --soft {fork}`. " if fork else ""
     return (
         f"Your branch {branch} has files that must stay on this machine:\n{listing}\n\n{first}"
-        "Please take them out with `git rm --cached`, make git ignore them, and commit. A pattern that ends in a slash "
-        "does not match a link. If the project needs such a file, write one that has no secret and no outside path."
+        "Please take them out with `git rm --cached --ignore-unmatch`, make git ignore them, and commit. "
+        "A pattern that ends in a slash does not match a link. "
+        "If the project needs such a file, write one that has no secret and no outside path."
     )
 
 
 def build_replace_refused_commits_prompt(branch: str, fork: str) -> str:
     return (
-        f"Your branch {branch} has a commit that my git hook has refused, and a push would publish it. "
+        f"Your branch {branch} has a commit that my git hook refuses, and a push would publish it. "
         f"Please run `git reset --soft {fork}` and commit your work again as it is now. Do not push."
     )
 

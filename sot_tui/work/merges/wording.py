@@ -462,7 +462,7 @@ def describe_entangled_commits(branch: str, target: str, commits: Sequence[OwnCo
 def _describe_stacking(plan: MergePlan, options: MergeOptions) -> str:
     """Say how the merge leaves out commits that the branch only started from ("borrowed" commits), or return ""."""
     if plan.commits.has_private_history and options.method != SQUASH:
-        return "It is squashed, to leave out earlier commits that have a private file, or that a hook has refused"
+        return "It is squashed, to leave out an earlier commit that has a copied file or an outside link"
     if plan.choose_method(options) != options.method:
         return "It is squashed, to leave out the commits that it only started from"
     if plan.commits.has_borrowed and options.method == MERGE and not plan.commits.dropped:

@@ -24,7 +24,7 @@ from sot_tui.work.merges.vetting.hook_runner import build_commit_refused_error
 from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Collection, Iterator, Sequence
     from typing import Self
 
     from sot_tui.base.git.check import PassEvidence
@@ -129,6 +129,19 @@ class Workbench:
             judged = {*change.judged_messages, *self._judged_messages}
             return hook_verdict.judge_change(scratch, change._replace(judged_messages=judged))
 
+    def find_refused_commit(self, plan: MergePlan, commits: Collection[str], old: str, new: str) -> str | None:
+        """Return one of `commits` that `pre-commit` refuses, and whose fault the change from `old` to `new` hides."""
+        for commit in hook_verdict.select_commits_with_withdrawn_lines(plan.source.path, commits, old, new):
+            self._context.begin_stage(MergeStage.HOOKS)
+            with self._closing_on_failure():
+                if self._set_up_tree is None:
+                    self._set_up_for_hooks(*self._check_out(plan), plan.result.tree, None)
+                scratch, _ = self._check_out(plan._replace(commits=plan.commits._replace(start=commit)))
+                self._last_built = ""
+                if hook_verdict.refuses_commit(scratch, commit, plan.source.branch):
+                    return commit
+        return None
+
     def commit_edits(self, plan: MergePlan, change: WholeChange, edits: HookEdits, *, amends: bool) -> BuiltMergeCommit:
         """Commit what `judge` has just returned."""
         with self._closing_on_failure():
@@ -229,6 +242,14 @@ def _judge_finished_commits(bench: Workbench, plan: MergePlan, change: WholeChan
         raise MergeStoppedError(
             MergeFailureReason.REJECTED, f"{problem}, so the commits cannot stay as they are", prompt
         )
+    if hooks.PRE_COMMIT not in change.hook_names:
+        return
+    commits = git.read_output(plan.source.path, "rev-list", f"{change.old}..{change.new}").split()
+    unpublished = [commit for commit in commits if commit not in change.judged_messages]
+    if refused := bench.find_refused_commit(plan, unpublished, change.old, change.new):
+        message = f"The pre-commit hook refuses the earlier commit {refused[:10]}, which only a squash leaves out"
+        prompt = prompts.build_replace_refused_commits_prompt(change.branch, change.old)
+        raise MergeStoppedError(MergeFailureReason.REJECTED, message, prompt)
 
 
 def try_branch_before_push(context: MergeContext, plan: MergePlan, change: WholeChange, *, runs_check: bool) -> None:

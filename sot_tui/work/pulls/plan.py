@@ -19,7 +19,7 @@ from sot_tui.work.conflicts import rebasing
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.decisions.guard import read_clearance, read_rejection
 from sot_tui.work.merges import hooks, plan as merge_plans, planning, prompts
-from sot_tui.work.merges.vetting import hook_verdict, private_files
+from sot_tui.work.merges.vetting import private_files
 from sot_tui.work.merges.wording import describe_private_files
 from sot_tui.work.pulls import description, matching, push, remotes, tracking
 from sot_tui.work.pulls.description import ConversationSummary, PullRequestText
@@ -156,7 +156,7 @@ def _has_check_or_hooks(plan: PullRequestPlan) -> bool:
 
 
 def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
-    """Return `plan`, blocked if any commit that it publishes has a private file, or was refused by a hook."""
+    """Return `plan`, blocked if any commit that it publishes has a private file."""
     if plan.blocker or plan.push is None or plan.step not in PUSHING_STEPS:
         return plan
     checkout = plan.checkout
@@ -168,13 +168,8 @@ def _block_private_commits(plan: PullRequestPlan) -> PullRequestPlan:
     main = ignored_files.find_source_checkout(checkout.top)
     if files := private_files.find_private_files_in_commits(checkout.top, main, fork, commits):
         return plan._replace(
-            blocker=f"{checkout.branch} would publish {describe_private_files(files)}. That is never pushed",
+            blocker=f"A commit of {checkout.branch} has {describe_private_files(files)}. That is never pushed",
             fix_prompt=prompts.build_take_out_private_files_prompt(checkout.branch, files, fork),
-        )
-    if hook_verdict.has_refused_commit(checkout.common, set(commits) - {checkout.head}):
-        return plan._replace(
-            blocker=f"{checkout.branch} would publish an earlier commit that your hook has refused. Squash it first",
-            fix_prompt=prompts.build_replace_refused_commits_prompt(checkout.branch, fork),
         )
     return plan
 

@@ -16,7 +16,6 @@ from sot_tui.work.branches.landed import SQUASHED_REFS
 from sot_tui.work.merges import cleanup, workbench
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage, MergeStoppedError
 from sot_tui.work.merges.records import log_merge_event
-from sot_tui.work.merges.vetting import hook_verdict
 from sot_tui.work.merges.vetting.hook_verdict import WholeChange
 from sot_tui.work.pulls import description, feedback, opening, push, remotes, wording
 from sot_tui.work.pulls.plan import PUSHING_STEPS, PullRequestStep, plan_clean_up_after_merge, plan_pull_request
@@ -121,12 +120,7 @@ def _try_branch(context: MergeContext, plan: PullRequestPlan, local: MergePlan, 
     public = [commit.id for commit in plan.commits if commit.id not in new_commits]
     names = wording.list_commit_hooks(plan) if options.hooks else []
     change = WholeChange(local.commits.fork, checkout.head, checkout.branch, names, judged_messages=public)
-    try:
-        workbench.try_branch_before_push(context, local, change, runs_check=options.check)
-    except MergeStoppedError as stopped:
-        if stopped.result.has_refused_files:
-            hook_verdict.record_refused_commits(checkout.common, [checkout.head])
-        raise
+    workbench.try_branch_before_push(context, local, change, runs_check=options.check)
 
 
 def describe_outdated_plan(plan: PullRequestPlan) -> str:

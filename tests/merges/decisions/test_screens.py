@@ -10,7 +10,7 @@ from tests.merges.decisions.people import list_files, start_chain
 from tests.merges.project import LONG_AGO
 from tests.support.screens.mail_fixtures import read_inbox
 from tests.support.screens.merging import accept_tasks
-from tests.support.screens.real_engine import joined_dashboard
+from tests.support.screens.real_engine import joined_dashboard, put_entries
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
 
@@ -119,6 +119,22 @@ async def test_marked_work_is_neither_accepted_nor_merged_in_place_of_the_select
     assert list_files(project) == ["b"]
 
 
+async def test_merge_key_commits_the_selected_agents_files_in_the_main_checkout_while_a_task_is_accepted(
+    project, comm_home
+):
+    project.git("config", "sot-tui.check", "true")
+    project.agent("a")
+    put_entries(comm_home, desk={"root": str(project.work), "state": "idle"})
+    project.write(project.work, {"notes": "mine\n"})
+    async with open_on_idle_agents(project, comm_home) as opened:
+        await accept_tasks(opened, "a")
+        await wait_for_cause(opened, "a", Cause.ACCEPTED)
+        opened.nav.select(opened.id_of("desk"))
+        await see(opened, "M commit")
+        await opened.pilot.press("M")
+        await see(opened, "Commit 1 file")
+
+
 async def test_page_opens_at_what_a_resolution_has_changed_until_that_is_accepted(project, comm_home):
     project.git("config", "sot-tui.check", "true")
     project.save(project.work, {"fruit": "figs\n"})
@@ -129,7 +145,7 @@ async def test_page_opens_at_what_a_resolution_has_changed_until_that_is_accepte
         project.save(project.work, {"fruit": "figs\napples\n"})
         project.git("merge", "--strategy=ours", "--no-edit", "main", at=folder)
         project.save(folder, {"extra": "nobody asked\n"})
-        await opened.pilot.resize_terminal(100, 50)
+        await opened.pilot.resize_terminal(100, 24)
         for _ in range(2):  # looking at the change does not settle it
             await press_on(opened, "a", "f")
             for text in ("Since I accepted", "- apples", "+ nobody asked"):

@@ -6,7 +6,7 @@ import pytest
 
 from sot_tui.base.git.ref_storage import has_ref_files
 from sot_tui.work import changes, conflict_forecast
-from sot_tui.work.branches import base_branch
+from sot_tui.work.branches import base_branch, kept_reflog
 from sot_tui.work.merges import landing, planning, undo, wording
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.merges.plan import MergeOptions
@@ -111,6 +111,20 @@ def test_commit_that_a_task_caught_up_with_stays_out_after_a_purge(repo, catchin
     take_keys_out(repo)
     if is_reworded:
         repo.git("commit", "--quiet", "--amend", "--message=Add only the rates")
+    purge(repo)
+    assert_only_tax_lands(repo, tax)
+
+
+def test_with_reftable_a_commit_that_was_seen_to_be_taken_stays_out_after_a_purge(repo):
+    git_folder = repo.git_folder / "worktrees/alpha-wt-tax"
+    tax = start_task(repo, "tax", repo.base)
+    lost = repo.commit(repo.main, {"rates": "2\n", "keys": "live\n"}, "Add rates")
+    repo.git("rebase", "--quiet", "main", at=tax)
+    (git_folder / "reftable").mkdir(exist_ok=True)  # git ignores it unless its settings ask for reftable
+    list_diff(tax)
+    assert list((git_folder / kept_reflog.FOLDER).glob(f"{lost}-*"))
+    take_keys_out(repo)
+    repo.git("commit", "--quiet", "--amend", "--message=Add only the rates")
     purge(repo)
     assert_only_tax_lands(repo, tax)
 

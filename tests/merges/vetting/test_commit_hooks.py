@@ -2,9 +2,7 @@
 
 import pytest
 
-from sot_tui.work.merges import landing, wording
 from sot_tui.work.merges.context import MergeFailureReason
-from sot_tui.work.merges.plan import MergeOptions
 from tests.merges.prepared import MARKERS, build_task
 
 pytestmark = pytest.mark.guard
@@ -59,31 +57,32 @@ def test_refused_files_stay_uncommitted_and_the_other_task_lands(repo, culprit, 
     assert repo.git("status", "--porcelain", at=folder) == before
 
 
-def test_refused_commit_stays_out_of_the_history_once_a_later_one_has_removed_the_key(repo):
+@pytest.mark.parametrize("method", ["merge", "rebase"])
+def test_key_that_a_later_commit_has_taken_out_stays_out_of_the_history(repo, method):
     repo.commit(repo.a, {"deploy": "walrus\n"})
-    repo.install_hook("pre-commit", REFUSE_KEYS)
-    assert not land(repo)[0].ok
     repo.commit(repo.a, {"deploy": "from the environment\n"})
-    details = dict(wording.list_merge_plan_details(repo.plan(repo.a), MergeOptions("merge")))
-    assert "a hook has refused" in details["Method"]
-    assert land(repo)[0].ok
+    repo.install_hook("pre-commit", REFUSE_KEYS)
+    (result,) = land(repo, method=method, subject="The task's words")
+    assert "It was squashed" in result.message
     assert repo.files() == ["a", "deploy"]
     assert "walrus" not in repo.git("log", "--patch", "main")
+    assert ("The task's words" in repo.git("log", "main")) is (method == "merge")
 
 
-def test_branch_keeps_its_commits_if_the_hook_passes_at_the_next_attempt(repo):
-    head = repo.commit(repo.a, {"more": "\n"})
-    repo.install_hook("pre-commit", f"test -e {repo.log} || {{ touch {repo.log}; false; }}")
-    assert not land(repo)[0].ok
+def test_branch_keeps_its_commits_if_the_hook_accepts_those_with_withdrawn_lines(repo):
+    repo.commit(repo.a, {"deploy": "draft\n\n"})
+    repo.commit(repo.a, {"more": "\n"})
+    head = repo.commit(repo.a, {"deploy": "final\n", "more": "more\n"})
+    repo.configure(setup=f"echo set-up >>{repo.log}")
+    repo.install_hook("pre-commit", f"git diff --cached --name-only | paste -sd+ - >>{repo.log}")
     assert land(repo)[0].ok
     assert repo.tip("main^2") == head
+    assert repo.read_log() == ["set-up", "deploy", "a+deploy+more"]
 
 
-def test_dry_run_changes_nothing_for_the_next_landing(repo):
-    repo.install_hook("pre-commit", "! git diff --cached | grep -q '^+a'")
-    assert not landing.rehearse_tasks(repo.context, [build_task(repo.plan(repo.a))])[0].ok
-    repo.commit(repo.a, {"a": "fixed\n"})
-    assert not repo.plan(repo.a).commits.has_private_history
+def test_agent_is_not_sent_the_path_of_the_scratch_worktree(repo):
+    repo.install_hook("pre-commit", 'echo "$PWD/a: no"; false')
+    assert land(repo)[0].fix_prompt.endswith("> a: no")
 
 
 SCAN = f"#!/bin/sh\n{REFUSE_KEYS}\n"
@@ -156,14 +155,13 @@ def test_message_hook_sees_each_message_once_and_may_edit_ours(repo):
     repo.install_hook("commit-msg", f'head -1 "$1" | cut -d" " -f1 >>{repo.log}; printf "\\nSeen: yes\\n" >>"$1"')
     assert land(repo, commit_message="Rest")[0].ok
     assert sorted(repo.read_log()) == ["Merge", "Rest", "Write"]
+    assert repo.git("log", "-1", "--format=%s") == 'Merge "Write a" into main'
     assert repo.git("log", "--format=%s", "--grep=Seen", "--no-merges", "main") == "Rest"
 
 
 def test_message_that_was_committed_without_hooks_is_refused(repo):
     repo.install_hook("commit-msg", '! grep -q "^Write" "$1"')
     assert land(repo)[0].message == "The commit-msg hook refused the commit"
-    repo.commit(repo.a, {"more": "\n"})
-    assert not repo.plan(repo.a).commits.has_private_history
 
 
 @pytest.mark.parametrize(

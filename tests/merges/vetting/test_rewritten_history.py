@@ -1,8 +1,9 @@
-"""What the target has lost, or a hook has refused, stays out, and work can still land after a purge."""
+"""What the target has lost stays out, and work can still land after a purge."""
 
 import pytest
 
 from sot_tui.base.git.task_records import Outcome, read_task_records
+from sot_tui.work.branches import stacked
 from sot_tui.work.outcomes import recording
 from tests.merges.decisions.people import Colleague, list_files, start_task
 
@@ -25,20 +26,6 @@ def test_commit_that_another_target_has_lost_does_not_return(project, command, p
     assert not project.git("log", "--format=%s", "develop", "--", "key")
 
 
-def test_refused_commit_does_not_land_after_a_rebase(project):
-    hook = project.work / ".git/hooks/pre-commit"
-    project.write(hook.parent, {hook.name: "#!/bin/sh\n! git diff --cached | grep '^+secret'\n"})
-    folder = project.agent("a", {"a": "a\n", "key": "secret\n"})
-    hook.chmod(0o755)
-    project.merge("a", "--yes", code=1)
-    project.git("rm", "-q", "key", at=folder)
-    project.git("commit", "-qm", "Take out the key", at=folder)
-    project.save(project.work, {"news": "news\n"})
-    project.git("rebase", "main", at=folder)  # as our own conflict prompt asks; going on from a task does the same
-    project.merge("a", "--yes")
-    assert not project.git("log", "--full-history", "--format=%s", "main", "--", "key")
-
-
 @pytest.mark.parametrize("command", ["merge", "rebase"])
 def test_follower_lands_with_the_task_below_after_a_purge(project, command):
     below = start_task(project, "a")
@@ -56,7 +43,10 @@ def test_files_that_are_committed_after_a_purge_and_merged_upstream_are_recorded
     repo.git("reset", "--quiet", repo.base, at=repo.a)
     recording.record_work(str(repo.a))
     repo.git("reflog", "expire", "--expire=now", "--all")
-    repo.git("update-ref", "refs/remotes/origin/main", repo.commit(repo.a, {}, "Finish"))
+    head = repo.commit(repo.a, {}, "Finish")
+    squash = repo.create_commit(repo.commit(repo.b, {"a": "a\nas the reviewer suggested\n"}), repo.base)
+    repo.git("update-ref", "refs/remotes/origin/main", squash)
+    stacked.record_landings(str(repo.main), {head: squash})
     recording.record_work(str(repo.a))
     assert [record.outcome for record in read_task_records(str(repo.git_folder))] == [Outcome.LANDED]
 

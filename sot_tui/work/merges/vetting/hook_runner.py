@@ -60,10 +60,9 @@ def build_commit_refused_error(
 ) -> MergeStoppedError:
     """Return the error for a commit that git would not make in `folder`. `hook` names the hook that refused it."""
     if hook:
-        prompt = prompts.build_failed_hook_prompt(plan, hook, outcome.output)
-        return MergeStoppedError(
-            MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, outcome.output
-        )
+        output = [line.replace(f"{folder}/", "") for line in outcome.output]  # the agent has the files elsewhere
+        prompt = prompts.build_failed_hook_prompt(plan, hook, output)
+        return MergeStoppedError(MergeFailureReason.REJECTED, f"The {hook} hook refused the commit", prompt, output)
     if not git.run(folder, "var", "GIT_COMMITTER_IDENT").ok:
         message = wording.NO_IDENTITY
     else:

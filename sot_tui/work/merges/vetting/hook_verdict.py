@@ -1,20 +1,15 @@
 """Lets the target's commit hooks judge a landing, however and wherever its commits were made.
 
 `pre-commit` runs once, and sees the whole change as one commit about to be made. `commit-msg` sees each message.
+A key that one commit adds and the next takes out is not in that change, so the hook also sees that commit alone.
 """
 
 from __future__ import annotations
 
-import os
-
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.text import short_hash
 from sot_tui.work import git
-from sot_tui.work.branches import refs
-from sot_tui.work.merges import hooks, inspection, locking
-from sot_tui.work.merges.context import MergeStoppedError
+from sot_tui.work.merges import hooks, inspection
 from sot_tui.work.merges.vetting import hook_runner
-from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -24,6 +19,9 @@ if TYPE_CHECKING:
 _EDITS_SUBJECT = "Apply the edits of the pre-commit hook"
 _TYPED_EDITS_SUBJECT = "style: apply the edits of the pre-commit hook"
 """For a project with a `commit-msg` hook, most of which ask for Conventional Commits."""
+_TRIAL_COMMIT = ("commit", "--quiet", "--allow-empty", "--no-gpg-sign", "--message=Trial commit")
+"""A real commit gives the hook all the variables that git sets for it."""
+_PATCH = ("diff-tree", "-r", "--patch", "--unified=0", "--text", "--no-renames")
 
 
 class WholeChange(NamedTuple):
@@ -65,20 +63,13 @@ def _run_hook(scratch: ScratchWorktree, name: str, *args: str) -> None:
 
 
 def _judge_files(scratch: ScratchWorktree, change: WholeChange) -> HookEdits:
-    plan = scratch.plan
-    try:
-        if hooks.PRE_MERGE_COMMIT in change.hook_names:
-            scratch.move_head(plan.target, change.old)
-            _run_hook(scratch, hooks.PRE_MERGE_COMMIT)
-        if hooks.PRE_COMMIT not in change.hook_names:
-            return HookEdits()
-        scratch.move_head(change.branch, change.old)
-        # A real commit gives the hook all the variables that git sets for it.
-        trial = ("commit", "--quiet", "--allow-empty", "--no-gpg-sign", "--message=Trial commit")
-        hook_runner.run_or_raise(scratch, (hooks.PRE_COMMIT,), *trial)
-    except MergeStoppedError as stopped:
-        stopped.result = stopped.result._replace(has_refused_files=bool(stopped.result.fix_prompt))
-        raise
+    if hooks.PRE_MERGE_COMMIT in change.hook_names:
+        scratch.move_head(scratch.plan.target, change.old)
+        _run_hook(scratch, hooks.PRE_MERGE_COMMIT)
+    if hooks.PRE_COMMIT not in change.hook_names:
+        return HookEdits()
+    scratch.move_head(change.branch, change.old)
+    hook_runner.run_or_raise(scratch, (hooks.PRE_COMMIT,), *_TRIAL_COMMIT)
     return _read_edits(scratch, change)
 
 
@@ -100,6 +91,30 @@ def _read_new_messages(scratch: ScratchWorktree, change: WholeChange) -> list[st
     return [message.rstrip("\n") for commit, message in messages if commit not in change.judged_messages]
 
 
+def select_commits_with_withdrawn_lines(folder: str, commits: Collection[str], old: str, new: str) -> list[str]:
+    """Return the commits that add a line which the whole change from `old` to `new` does not, so no hook sees it."""
+    earlier = [commit for commit in commits if commit != new]
+    if not earlier:
+        return []
+    kept = {line for line in git.read_output(folder, *_PATCH, old, new).split("\n") if line.startswith("+")}
+    # Git prints each commit's id before its patch, and nothing for a merge.
+    patches = git.read_output(folder, *_PATCH, "--stdin", stdin_data="".join(f"{item}\n" for item in earlier).encode())
+    found = []
+    commit = ""
+    for line in patches.split("\n"):
+        if line in commits:
+            commit = line
+        elif line.startswith("+") and line[1:].strip() and line not in kept:
+            found.append(commit)
+    return list(dict.fromkeys(found))
+
+
+def refuses_commit(scratch: ScratchWorktree, commit: str, branch: str) -> bool:
+    """With `commit` checked out, return whether `pre-commit` would have refused it."""
+    scratch.move_head(branch, f"{commit}^")
+    return bool(hook_runner.run_git_with_hooks(scratch, (hooks.PRE_COMMIT,), *_TRIAL_COMMIT).code)
+
+
 def commit_edits(scratch: ScratchWorktree, change: WholeChange, edits: HookEdits, *, amends: bool) -> str:
     """With `change.new` checked out, amend it with a hook's edits or commit them on top. Raises MergeStoppedError."""
     restore = ("restore", "--staged", "--worktree", f"--source={edits.commit}")
@@ -111,26 +126,3 @@ def commit_edits(scratch: ScratchWorktree, change: WholeChange, edits: HookEdits
     commit = scratch.read_git_output("rev-parse", "HEAD")
     scratch.copy_objects_to_repository(commit)
     return commit
-
-
-def record_refused_commits(common: str, commits: Collection[str]) -> None:
-    """Remember that a hook has refused these commits' files. A later commit that takes a key out leaves it in them."""
-    os.makedirs(_get_refusals_folder(common), exist_ok=True)
-    for path in _name_refusal_files(common, commits):
-        open(path, "wb").close()
-
-
-def has_refused_commit(common: str, commits: Collection[str]) -> bool:
-    return os.path.isdir(_get_refusals_folder(common)) and any(
-        map(os.path.exists, _name_refusal_files(common, commits))
-    )
-
-
-def _name_refusal_files(common: str, commits: Collection[str]) -> list[str]:
-    """A commit is known by its author's time and its subject, which a rebase keeps."""
-    identities = refs.read_identities(GitReader(common), "--no-walk", *commits).values() if commits else ()
-    return [f"{_get_refusals_folder(common)}/{short_hash(identity)}" for identity in identities]
-
-
-def _get_refusals_folder(common: str) -> str:
-    return f"{locking.get_merge_state_folder(common)}/refused"

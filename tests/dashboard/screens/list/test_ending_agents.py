@@ -40,7 +40,7 @@ async def test_confirmation_names_what_stays_on_disk(git, kept):
     scene.show(scene.fleet._replace(git={"/src/api": git}))
     async with open_scene(scene) as one:
         await mark_and_press_x(one)
-        assert f"On disk Nothing is deleted: {kept}" in words(one)
+        assert f"On disk No work is deleted: {kept}" in words(one)
         assert "Discard" not in words(one)
 
 

@@ -99,7 +99,7 @@ async def test_terminal_is_ended_run_again_and_removed_after_a_confirmation_each
         for words in (
             "Stops sh and all it started",
             f"its files stay in {comm_home.parent}/src/Api",
-            "Its terminal output",
+            "Its terminal output is deleted",
         ):
             assert words in " ".join(said.split())
         await opened.pilot.press("enter")

@@ -1,0 +1,91 @@
+"""What the stored decisions allow a checkout to land, without a daemon."""
+
+import os
+
+import pytest
+
+from sot_tui.base.git.decision_file import write_decisions
+from sot_tui.base.git.decisions import Decision
+from sot_tui.work.checkout import find_checkout
+from sot_tui.work.decisions import guard, recording
+
+pytestmark = pytest.mark.guard
+
+
+def decide(repo, folder, *, is_rejected=False, **work_facts):
+    snapshot = recording.take_snapshot(os.environ, str(folder))
+    work = recording.describe_work(snapshot, is_rejected=is_rejected)._replace(**work_facts)
+    version = {"rejected_version" if is_rejected else "accepted_version": snapshot.require_version()}
+    write_decisions(repo.home.disk, os.environ, {"task": Decision(work=work, **version)})
+
+
+def read(repo, folder, target="main", only=None):
+    return guard.read_clearance(repo.home.disk, find_checkout(str(folder)), target, only)
+
+
+def follow_a(repo):
+    repo.git("reset", "--hard", "wt/a", at=repo.b)
+    repo.set_origin("b", "wt/a", repo.head("a"))
+    return repo.commit(repo.b, {"b": "b\n"})
+
+
+def test_accepted_work_may_land_until_a_file_changes(repo):
+    decide(repo, repo.a)
+    assert read(repo, repo.a).is_accepted
+    assert read(repo, repo.a).explain_refusal([repo.base, repo.head()]) is None
+    repo.write(repo.a, {"late": "\n"})
+    assert "since you accepted it: late. " in read(repo, repo.a).explain_refusal([])
+
+
+def test_refusal_names_no_file_that_came_from_the_base(repo):
+    decide(repo, repo.a)
+    repo.commit(repo.main, {"news": "\n"})
+    repo.git("merge", "--no-edit", "main", at=repo.a)
+    repo.write(repo.a, {"late": "\n"})
+    assert "accepted it: late. " in read(repo, repo.a).late_change
+
+
+def test_changed_work_is_refused_even_if_the_accepted_files_are_not_stored(repo):
+    decide(repo, repo.a, tree=None)
+    repo.write(repo.a, {"late": "\n"})
+    assert "since you accepted it. " in read(repo, repo.a, only=["a"]).late_change
+
+
+def test_commit_in_the_main_checkout_is_refused_only_for_a_late_change_of_a_chosen_file(repo):
+    repo.write(repo.main, {"one": "accepted\n"})
+    decide(repo, repo.main)
+    repo.write(repo.main, {"two": "late\n"})
+    assert read(repo, repo.main, only=["one"]).is_accepted
+    assert "accepted it: two. " in read(repo, repo.main, only=["one", "two"]).late_change
+
+
+def test_accepted_follower_does_not_take_the_task_below_along(repo):
+    own = follow_a(repo)
+    decide(repo, repo.b)
+    assert read(repo, repo.b).explain_refusal([own]) is None
+    assert "It follows wt/a" in read(repo, repo.b).explain_refusal([repo.head("a"), own])
+
+
+def test_rejection_of_a_branch_outlasts_an_edit_but_that_of_a_shared_checkout_does_not(repo):
+    for folder, stays in ((repo.a, True), (repo.main, False)):
+        repo.write(folder, {"one": "rejected\n"})
+        decide(repo, folder, is_rejected=True)
+        assert "was rejected" in read(repo, folder).explain_refusal([])
+        repo.write(folder, {"one": "other work\n"})
+        assert bool(read(repo, folder).rejection) is stays
+
+
+def test_nothing_is_merged_into_a_rejected_task(repo):
+    decide(repo, repo.a, is_rejected=True)
+    assert "would be merged into wt/a" in read(repo, repo.b, "wt/a").rejection
+    assert read(repo, repo.b).rejection is None
+    repo.git("worktree", "remove", repo.a)
+    assert "would be merged into wt/a" in read(repo, repo.b, "wt/a").rejection
+
+
+def test_rebased_copy_of_rejected_work_is_refused(repo):
+    follow_a(repo)
+    decide(repo, repo.a, is_rejected=True)
+    repo.commit(repo.main, {"news": "\n"})
+    repo.git("rebase", "--quiet", "main", at=repo.b)
+    assert "builds on wt/a" in read(repo, repo.b).rejection
