@@ -89,3 +89,5 @@ def test_rebased_copy_of_rejected_work_is_refused(repo):
     repo.commit(repo.main, {"news": "\n"})
     repo.git("rebase", "--quiet", "main", at=repo.b)
     assert "builds on wt/a" in read(repo, repo.b).rejection
+    repo.git("rebase", "--quiet", "--onto", "main", "HEAD^", at=repo.b)
+    assert read(repo, repo.b).rejection is None

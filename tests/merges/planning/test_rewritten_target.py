@@ -7,6 +7,7 @@ import pytest
 from sot_tui.base.git.ref_storage import has_ref_files
 from sot_tui.work import changes, conflict_forecast
 from sot_tui.work.branches import base_branch, kept_reflog
+from sot_tui.work.checkout import find_checkout
 from sot_tui.work.merges import landing, planning, undo, wording
 from sot_tui.work.merges.context import MergeFailureReason
 from sot_tui.work.merges.plan import MergeOptions
@@ -76,6 +77,7 @@ def test_rebased_commits_are_in_main_once(repo, tax):
 
 def test_start_stands_in_for_expired_reflogs(repo, tax):
     take_keys_out(repo)
+    repo.git("commit", "--quiet", "--amend", "--message=Add only the rates")
     repo.git("reflog", "expire", "--expire=now", "--all")
     assert_only_tax_lands(repo, tax)
 
@@ -127,6 +129,51 @@ def test_with_reftable_a_commit_that_was_seen_to_be_taken_stays_out_after_a_purg
     repo.git("commit", "--quiet", "--amend", "--message=Add only the rates")
     purge(repo)
     assert_only_tax_lands(repo, tax)
+
+
+def test_reflog_is_kept_again_after_git_has_replaced_it(repo):
+    tax = start_task(repo, "tax", repo.base)
+    list_diff(tax)
+    repo.git("reflog", "expire", "--all")
+    list_diff(tax)
+    repo.commit(repo.main, {"keys": "live\n"})
+    repo.git("rebase", "--quiet", "main", at=tax)
+    if not has_ref_files(repo.git_folder):
+        list_diff(tax)
+    repo.git("reset", "--quiet", "--hard", repo.base)
+    purge(repo)
+    assert list_diff(tax) == ["tax"]
+
+
+def test_commit_that_main_had_only_merged_stays_out_of_a_worktree_that_was_made_by_hand(repo):
+    tax = repo.tree("tax")
+    repo.git("worktree", "add", "--quiet", "-b", "wt/tax", tax, "main")
+    repo.git("merge", "--quiet", "wt/b")
+    repo.git("merge", "--quiet", "main", at=tax)
+    repo.commit(tax, {"tax": "1\n"})
+    repo.git("reset", "--quiet", "--hard", repo.base)
+    assert list_diff(tax) == ["tax"]
+
+
+def test_work_of_a_task_whose_squash_was_purged_stays_out_of_one_that_had_merged_it(repo):
+    repo.git("merge", "--quiet", "--no-edit", "wt/b", at=repo.a)
+    assert land(repo, repo.b, "squash").ok
+    repo.git("reset", "--quiet", "--hard", repo.base)
+    repo.git("reflog", "expire", "--expire=now", "refs/heads/main")
+    assert list_diff(repo.a) == ["a"]
+
+
+def test_tasks_own_squash_is_not_dropped_when_its_landing_is_reset_away(repo):
+    assert land(repo, repo.a, "squash").ok
+    repo.git("merge", "--quiet", "--no-edit", "main", at=repo.a)
+    repo.git("reset", "--quiet", "--hard", repo.base)
+    assert find_checkout(str(repo.a)).dropped == ()
+
+
+def test_commits_that_a_removed_base_had_dropped_stay_dropped_unless_they_are_the_tasks_own(repo):
+    repo.git("merge", "--quiet", "--no-edit", "wt/b", at=repo.a)
+    repo.set_origin("a", dropped=(repo.head("b"), repo.head("a")))
+    assert find_checkout(str(repo.a)).dropped == (repo.head("b"),)
 
 
 def test_amended_commit_is_known_by_its_new_form_if_nothing_was_kept(repo):
