@@ -2,8 +2,10 @@
 
 import pytest
 
+from sot_tui.work.merges import hooks
 from sot_tui.work.merges.context import MergeFailureReason
 from tests.merges.prepared import MARKERS, build_task
+from tests.support.programs import skip_for_missing
 
 pytestmark = pytest.mark.guard
 
@@ -113,19 +115,62 @@ def test_work_cannot_disarm_the_hook_that_judges_it(repo, own_files, disarming):
 
 
 def test_change_to_a_hook_lands_and_is_judged_but_does_not_run(repo):
-    hooks = {
+    gates = {
         "gates/pre-commit": f"#!/bin/sh\ngit diff --quiet && git diff --cached --name-only >>{repo.log}\n",
         "gates/commit-msg": AGREE,
     }
-    commit_programs(repo, repo.main, hooks)
+    commit_programs(repo, repo.main, gates)
     repo.git("merge", "--quiet", "--no-edit", "main", at=repo.a)
     refuse = "#!/bin/sh\nexit 1\n"
-    commit_programs(repo, repo.a, dict.fromkeys((*hooks, "gates/prepare-commit-msg"), refuse))
+    commit_programs(repo, repo.a, dict.fromkeys((*gates, "gates/prepare-commit-msg"), refuse))
     repo.configure("core", hooksPath="gates")
     repo.configure(check="grep -q 'exit 1' gates/pre-commit gates/prepare-commit-msg")
     assert land(repo)[0].ok
     assert repo.read_log() == ["a", "gates/commit-msg", "gates/pre-commit", "gates/prepare-commit-msg"]
     assert repo.git("show", "main:gates/pre-commit", "main:gates/commit-msg").count("exit 1") == 2
+
+
+def test_hooks_helper_is_the_targets_and_what_the_work_has_deleted_is_gone_for_the_check(repo):
+    hook = f'#!/bin/sh\ncat "$(dirname "$0")/rules" >>{repo.log}\n'
+    commit_programs(repo, repo.main, {"gates/pre-commit": hook, "gates/rules": "strict\n"})
+    repo.git("merge", "--quiet", "--no-edit", "main", at=repo.a)
+    repo.commit(repo.a, {"gates/rules": None})
+    repo.configure("core", hooksPath="gates")
+    repo.configure(setup="true", check="test ! -e gates/rules")
+    assert land(repo)[0].ok
+    assert repo.read_log() == ["strict"]
+
+
+def test_task_is_rebased_on_one_that_has_changed_the_hooks(repo):
+    commit_programs(repo, repo.main, {"gates/pre-rebase": f"#!/bin/sh\necho rebase >>{repo.log}\n"})
+    repo.git("rebase", "--quiet", "main", at=repo.a)
+    commit_programs(repo, repo.a, {"gates/pre-rebase": "#!/bin/sh\nexit 1\n"})
+    repo.configure("core", hooksPath="gates")
+    assert all(result.ok for result in land(repo, "ab", "rebase"))
+    assert repo.read_log() == ["rebase"]  # the first task is not behind
+
+
+def test_hook_does_not_run_again_on_a_result_that_it_has_accepted(repo):
+    repo.install_hook("pre-commit", f"ls a b | paste -sd+ - >>{repo.log}; test ! -e b")
+    assert [result.ok for result in land(repo, "ab")] == [True, False]
+    assert repo.read_log() == ["a+b", "a"]
+
+
+def test_merge_hook_sees_the_change_on_the_target_and_the_message_hook_on_the_tasks_branch(repo):
+    repo.commit(repo.main, {"m": "m\n"})
+    report = f"echo $(git branch --show-current):$(git diff --cached --name-only) >>{repo.log}"
+    repo.install_hook("pre-merge-commit", report)
+    repo.install_hook("commit-msg", f'grep -q ^Merge "$1" || {report}')
+    assert land(repo)[0].ok
+    assert repo.read_log() == ["main:a", "wt/a:a"]
+
+
+def test_hook_from_gits_settings_judges_a_landing_and_is_switched_off_elsewhere(repo):
+    repo.configure('hook "scan"', event="pre-commit", command="false")
+    assert "hook.scan.enabled=false" in hooks.list_options_without_hooks(str(repo.main), "")
+    if repo.git("hook", "list", "pre-commit", check=False) != "scan":
+        skip_for_missing("git 2.54 or newer")
+    assert land(repo)[0].failure is REJECTED
 
 
 def test_file_that_a_hook_only_reads_is_the_works(repo):
