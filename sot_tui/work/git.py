@@ -205,6 +205,12 @@ def _flag_worktree_if_locked_or_missing(tree: Worktree) -> Worktree:
     return tree._replace(locked=tree.locked or os.path.lexists(f"{find_git_folder(tree.path)}/locked"))
 
 
+def find_main_checkout(listed_path: str) -> str:
+    """Return the checkout of a main worktree. For a submodule, `git worktree list` gives the git folder instead."""
+    top = read_output_or_empty(listed_path, "config", "core.worktree")  # relative to the git folder
+    return os.path.normpath(os.path.join(listed_path, top))
+
+
 def find_checkout_root(folder: str) -> str:
     """Return the nearest folder at or above `folder` that has a `.git`, or "/". Git is not run."""
     folder = os.path.realpath(folder) if os.path.isabs(folder) and os.path.isdir(folder) else "/"

@@ -23,7 +23,8 @@ DEPENDENCY_FOLDERS = ("node_modules", ".venv", "venv")
 def find_source_checkout(folder: str) -> str:
     """Return the checkout whose ignored files a repository's worktrees get. Raises RefusedError."""
     main = git.find_repository(folder).main
-    return git.read_output_or_empty(folder if main.bare else main.path, "rev-parse", "--show-toplevel") or folder
+    checkout = folder if main.bare else git.find_main_checkout(main.path)
+    return git.read_output_or_empty(checkout, "rev-parse", "--show-toplevel") or folder
 
 
 def list_copy_patterns(source: str) -> list[str]:

@@ -293,5 +293,4 @@ def find_repository(folder: str) -> Repository:
     repo = git.find_repository(folder)
     if repo.main.bare or os.path.isdir(f"{repo.main.path}/.git"):
         return repo
-    top = git.read_output_or_empty(repo.main.path, "rev-parse", "--show-toplevel")
-    return repo._replace(main=repo.main._replace(path=top or repo.main.path))
+    return repo._replace(main=repo.main._replace(path=git.find_main_checkout(repo.main.path)))

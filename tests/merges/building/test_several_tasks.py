@@ -11,12 +11,12 @@ from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.git.turn_mark import TurnMark
 from sot_tui.pulls.cache import PullRequestCache
 from sot_tui.pulls.values import CombinedRequest, CombinedTask, ReturnedTask
-from sot_tui.work import copies
+from sot_tui.work import copies, ignored_files
 from sot_tui.work.decisions import recording
 from sot_tui.work.decisions.clearance import Clearance
 from sot_tui.work.merges import landing, planning, records, steps, uncommitted, wording
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult, MergeStage
-from sot_tui.work.merges.plan import MergeOptions
+from sot_tui.work.merges.plan import MergeOptions, find_repository
 from sot_tui.work.merges.upstream import Upstream
 from tests.merges.prepared import build_task, with_commits
 
@@ -172,6 +172,7 @@ def test_commit_of_uncommitted_files_is_signed_if_the_user_signs(repo):
     repo.configure("gpg", program="false")
     (result,) = repo.land(build_task(repo.plan(repo.a), commit_message="Rest"))
     assert result.failure is MergeFailureReason.REJECTED
+    assert repo.tip("wt/a") == repo.head()
 
 
 def test_landed_worktree_stays_if_it_has_a_new_commit_since_its_plan(repo):
@@ -214,9 +215,16 @@ def test_only_a_method_that_writes_a_commit_needs_an_identity(repo):
     assert wording.describe_merge_blocker(plan, MergeOptions("squash")) == wording.NO_IDENTITY
 
 
-def test_plan_for_a_later_commit_counts_what_the_branch_lacks_of_that_and_of_no_remote_copy(repo):
-    repo.git("update-ref", "refs/remotes/origin/main", repo.create_commit("main", repo.base))
-    plan = planning.plan_merge_of_committed_work(
-        repo.planned().work_tree, (), repo.create_commit("main", repo.head("b"))
-    )
+def test_main_checkout_of_a_submodule_is_its_folder_and_not_its_git_folder(repo):
+    repo.git("-c", "protocol.file.allow=always", "submodule", "--quiet", "add", repo.b, "lib")
+    assert find_repository(str(repo.main / "lib")).main.path == str(repo.main / "lib")
+    repo.git("worktree", "add", "--quiet", "--detach", repo.root / "task", at=repo.main / "lib")
+    assert ignored_files.find_source_checkout(str(repo.root / "task")) == str(repo.main / "lib")
+
+
+def test_plan_for_a_later_commit_knows_what_the_branch_has_from_the_remote(repo):
+    repo.git("update-ref", "refs/remotes/origin/main", repo.head())
+    work_tree = repo.planned().work_tree._replace(head=repo.commit(repo.a, {"own": "\n"}))
+    plan = planning.plan_merge_of_committed_work(work_tree, (), repo.create_commit("wt/b", repo.head("b")))
+    assert plan.commit_subjects == ("Write own",)
     assert plan.commits_behind_target == 2

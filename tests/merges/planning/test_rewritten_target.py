@@ -164,7 +164,7 @@ def test_work_of_a_task_whose_squash_was_purged_stays_out_of_one_that_had_merged
 
 
 def test_tasks_own_squash_is_not_dropped_when_its_landing_is_reset_away(repo):
-    assert land(repo, repo.a, "squash").ok
+    assert land(repo, repo.a, "squash", message="Other words").ok
     repo.git("merge", "--quiet", "--no-edit", "main", at=repo.a)
     repo.git("reset", "--quiet", "--hard", repo.base)
     assert find_checkout(str(repo.a)).dropped == ()

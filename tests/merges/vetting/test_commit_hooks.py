@@ -137,7 +137,7 @@ def test_hooks_helper_is_the_targets_and_what_the_work_has_deleted_is_gone_for_t
     repo.commit(repo.a, {"gates/rules": None})
     repo.configure("core", hooksPath="gates")
     repo.configure(setup="true", check="test ! -e gates/rules")
-    assert land(repo)[0].ok
+    assert land(repo)[0].message == "Merged wt/a into main"  # and not only at the check's second run
     assert repo.read_log() == ["strict"]
 
 
