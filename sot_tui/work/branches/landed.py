@@ -187,12 +187,9 @@ def has_commit_made_on_branch(reader: GitReader, branch: str) -> bool | None:
     reflog = refs.read_reflog(reader, refs.HEADS + branch) if branch else []
     if not reflog:
         return None
-    newest_entry = reflog[0]
-    oldest_entry = reflog[-1]
-    if _list_merged_commits_made_on_branch(reader, branch, newest_entry.commit):
+    if _list_merged_commits_made_on_branch(reader, branch, reflog[0].commit):
         return True
-    is_reflog_complete = oldest_entry.action.startswith("branch: Created")
-    return False if is_reflog_complete else None
+    return None if refs.has_expired(reflog) else False
 
 
 def _has_dropped_commit(reader: GitReader, from_remote: str, local: str, dropped: Collection[str]) -> bool:
@@ -224,7 +221,7 @@ def _began_on_landed_work(reader: GitReader, branch: str, left_out: list[str], l
 
 
 def _were_all_made_elsewhere(reader: GitReader, branch: str, commits: Sequence[str]) -> bool:
-    """Return whether the reflog of `branch` shows that none of `commits` was made on it. False without a reflog."""
+    """Return whether the reflog of `branch` shows that none of `commits` was made on it. False if it has expired."""
     made_here = refs.select_commits_made_on_branch(reader, branch, commits)
     return made_here is not None and not made_here
 

@@ -146,11 +146,11 @@ def read_identities(reader: GitReader, *revisions: str) -> dict[str, str]:
 
 
 def select_commits_made_on_branch(reader: GitReader, branch: str, commits: Sequence[str]) -> list[str] | None:
-    """Return those of `commits` that were made on `branch`, even if rebased since. None if it has no reflog."""
+    """Return those of `commits` that were made on `branch`, even if rebased since. None if its reflog has expired."""
     if not commits:
         return []
     reflog = read_reflog(reader, HEADS + branch) if branch else []
-    if not reflog:
+    if has_expired(reflog):
         return None
     made = list_identities_of_commits_made(reflog)
     identities = read_identities(reader, "--no-walk", *commits)

@@ -51,6 +51,16 @@ def test_files_that_are_committed_after_a_purge_and_merged_upstream_are_recorded
     assert [record.outcome for record in read_task_records(str(repo.git_folder))] == [Outcome.LANDED]
 
 
+def test_reverted_squash_lands_again_with_work_that_was_added_after_a_purge(project):
+    folder = project.agent("a")
+    project.merge("a", "--squash", "--keep", "--yes")
+    project.git("revert", "--no-edit", "HEAD")
+    project.git("reflog", "expire", "--expire=now", "--all")
+    project.save(folder, {"more": "more\n"})
+    project.merge("a", "--squash", "--yes")
+    assert {"a", "more"} <= set(list_files(project))
+
+
 def test_request_is_followed_after_its_pushed_commit_was_pruned(project, tmp_path):
     colleague = Colleague(project, tmp_path)
     project.agent("a")
