@@ -10,6 +10,7 @@ import pytest
 from sot_tui.base import paths
 from sot_tui.base.git.known_repositories import remember_repository
 from sot_tui.screens.answers.guards import PAUSE_SECS
+from sot_tui.work import side_folders
 from sot_tui.work.changes import read_git_snapshot
 from sot_tui.work.reviews.store import ReviewStore
 from sot_tui.work.reviews.values import ReviewComment
@@ -141,6 +142,7 @@ def test_moved_project_names_one_step_after_which_all_is_as_before(night, with_w
     decide(night, "accept_task", "touch-apples")
     decide(night, "reject_task", "touch-pears")
     ReviewStore(os.environ, str(night.tree("touch-apples"))).save_comment(ReviewComment(id="1", path="a", text="Why?"))
+    side_folders.create(side_folders.REVIEWED, str(night.tree("touch-apples")))
     night.machine.stop()
 
     old = night.project
@@ -165,6 +167,7 @@ def test_moved_project_names_one_step_after_which_all_is_as_before(night, with_w
     (waiting,) = read_fleet_field(night.machine, "planned").values()
     assert waiting["folder"] == f"{parent}/worktrees/store-wt-later"
     assert ReviewStore(os.environ, f"{parent}/worktrees/shop-wt-touch-apples").count_unsent_comments() == 1
+    assert f"{parent}/worktrees/shop-wt-touch-apples" in side_folders.read_owners(side_folders.REVIEWED).values()
     until(lambda: "passed" in night.states().values(), night.states)
     night.machine.run("merge", "--passed", "--yes", cwd=night.project)
     assert git(night.project, "ls-files").split() == [".gitignore", "apples"]

@@ -71,6 +71,19 @@ def test_key_that_a_later_commit_has_taken_out_stays_out_of_the_history(repo, me
     assert ("The task's words" in repo.git("log", "main")) is (method == "merge")
 
 
+@pytest.mark.parametrize(("added", "is_squashed"), [("walrus", True), ("from the environment", False)])
+def test_line_that_only_a_merge_commit_added_is_judged_if_it_was_taken_out(repo, added, is_squashed):
+    repo.commit(repo.main, {"deploy": "walrus on main\n"})
+    repo.git("merge", "--no-commit", "main", at=repo.a)
+    repo.commit(repo.a, {"deploy": f"walrus on main\n{added}\n"})
+    repo.commit(repo.a, {"deploy": "walrus on main\nfrom the environment\n", "more": "more\n"})
+    repo.install_hook("pre-commit", REFUSE_KEYS)
+    (result,) = land(repo)
+    assert result.ok
+    assert ("It was squashed" in result.message) is is_squashed
+    assert "+walrus\n" not in repo.git("log", "--patch", "--cc", "main")
+
+
 def test_branch_keeps_its_commits_if_the_hook_accepts_those_with_withdrawn_lines(repo):
     repo.commit(repo.a, {"deploy": "draft\n\n"})
     repo.commit(repo.a, {"more": "\n"})

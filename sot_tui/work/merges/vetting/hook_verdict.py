@@ -97,15 +97,21 @@ def select_commits_with_withdrawn_lines(folder: str, commits: Collection[str], o
     if not earlier:
         return []
     kept = {line for line in git.read_output(folder, *_PATCH, old, new).split("\n") if line.startswith("+")}
-    # Git prints each commit's id before its patch, and nothing for a merge.
-    patches = git.read_output(folder, *_PATCH, "--stdin", stdin_data="".join(f"{item}\n" for item in earlier).encode())
+    listing = "".join(f"{commit}\n" for commit in earlier).encode()
+    # Git prints each commit's id before its patch. In a merge, `++` marks the lines that neither parent has.
+    patches = git.read_output(folder, *_PATCH, "--cc", "--stdin", stdin_data=listing)
     found = []
     commit = ""
+    mark = "+"
     for line in patches.split("\n"):
         if line in commits:
             commit = line
-        elif line.startswith("+") and line[1:].strip() and line not in kept:
-            found.append(commit)
+        elif line.startswith("diff "):
+            mark = "++" if line.startswith("diff --cc ") else "+"
+        elif line.startswith(mark) and line not in kept:
+            text = line.removeprefix(mark)
+            if text.strip() and f"+{text}" not in kept:
+                found.append(commit)
     return list(dict.fromkeys(found))
 
 
