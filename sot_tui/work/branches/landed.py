@@ -358,6 +358,7 @@ def _find_recorded_commits(
     """
     newest_unmerged = comparison.unmerged[-1]
     recorded: dict[str, str] = {}
+    reverted_results = set[str]()
     remaining = [commit for commit in comparison.unmerged if commit in landings]
     while remaining:
         commit = remaining.pop()
@@ -371,8 +372,12 @@ def _find_recorded_commits(
         # would after a true merge: landing a follower must not bring back the parent's reverted work.
         landed_together = [other for other in (commit, *remaining) if landings[other] == result]
         if not _were_all_made_elsewhere(reader, branch, landed_together):
+            # A revert mirrors the edits of a whole landing, which may not match those of its earlier commits.
+            if result in reverted_results:
+                continue
             earlier_results = [landings[other] for other in remaining]
             if any(_is_landing_reverted(reader, head, commit, result, earlier_results) for head in holders):
+                reverted_results.add(result)
                 continue
         recorded[commit] = result
         if remaining:

@@ -61,6 +61,17 @@ def test_reverted_squash_lands_again_with_work_that_was_added_after_a_purge(proj
     assert {"a", "more"} <= set(list_files(project))
 
 
+def test_squash_that_was_undone_by_hand_lands_again_with_its_first_commit(project):
+    project.save(project.work, {"notes": "start\nend\n"})
+    folder = start_task(project, "a")
+    project.save(folder, {"notes": "start\nfirst\nend\n"})
+    project.save(folder, {"notes": "start\nfirst\nsecond\nend\n"})
+    project.merge("a", "--squash", "--keep", "--yes")
+    project.save(project.work, {"notes": "start\nend\n"})
+    project.merge("a", "--squash", "--yes")
+    assert project.git("show", "main:notes") == "start\nfirst\nsecond\nend\n"
+
+
 def test_request_is_followed_after_its_pushed_commit_was_pruned(project, tmp_path):
     colleague = Colleague(project, tmp_path)
     project.agent("a")
