@@ -85,7 +85,8 @@ class DroppedCommitFinder:
         if not unmerged:
             return []
         own = self._select_own_commits(unmerged)
-        on_parent = {facts.identity for facts in both.values() if not facts.is_on_left}
+        parents_commits = both.keys() - unmerged.keys()
+        on_parent = {both[commit].identity for commit in parents_commits}
         is_copied = any(facts.identity in on_parent for facts in unmerged.values())
         if len(own) == len(unmerged) and not is_copied:  # the usual case, which needs no more of git
             return []
@@ -98,7 +99,9 @@ class DroppedCommitFinder:
         # A purge leaves no reflog of the parent. Then a commit is also told by its amended form, which the parent has.
         taken_tips = {item.commit for item in self._taken if item.is_from(parent.name)}
         if self._branch and refs.has_expired(self._read_reflog()):
-            taken_tips |= {commit for commit, facts in unmerged.items() if facts.identity in on_parent}
+            copied = {commit for commit, facts in unmerged.items() if facts.identity in on_parent}
+            # A landing also makes copies. While the parent has its result, nothing has been amended.
+            taken_tips |= {commit for commit in copied if records.landings.get(commit) not in parents_commits}
         taken_tips &= unmerged.keys() - own
         # No reflog lists these if it has expired, or if they reached the parent only as a squash that is gone again.
         known_tips = _list_merged_tips(parent.name, unmerged) | {

@@ -51,9 +51,11 @@ def test_files_that_are_committed_after_a_purge_and_merged_upstream_are_recorded
     assert [record.outcome for record in read_task_records(str(repo.git_folder))] == [Outcome.LANDED]
 
 
-def test_reverted_squash_lands_again_with_work_that_was_added_after_a_purge(project):
+@pytest.mark.parametrize("method", ["--squash", "--rebase"])
+def test_reverted_copy_lands_again_with_work_that_was_added_after_a_purge(project, method):
     folder = project.agent("a")
-    project.merge("a", "--squash", "--keep", "--yes")
+    project.save(project.work, {"news": "news\n"})
+    project.merge("a", method, "--keep", "--yes")
     project.git("revert", "--no-edit", "HEAD")
     project.git("reflog", "expire", "--expire=now", "--all")
     project.save(folder, {"more": "more\n"})
