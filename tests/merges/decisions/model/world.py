@@ -228,6 +228,12 @@ class World:
             return  # a rebase has dropped the rejected commits that it has, so it may land without a move
         assert phase == "needs_you", phase
         outcome = self.user.unblock(task.name)
+        if ".env would be overwritten" in outcome["fault"]:  # a task below has committed its own copy
+            for other in task.below:
+                if "rewrite_gitignore" in other.hazards and other not in rejected:
+                    self.send_back(other, ".env must stay on this machine")
+                    self.accept(other)
+            outcome = self.user.unblock(task.name)
         assert outcome["sentence"].startswith("Moved"), outcome
         for moved in (task, *task.below):
             if moved not in rejected:
