@@ -280,10 +280,14 @@ def _list_merged_commits_made_on_branch(reader: GitReader, branch: str, fork: st
     own_identities = refs.list_identities_of_commits_made(reflog)
     if not own_identities:
         return []
-    branch_start = reflog[-1].commit
-    if branch_start == fork:
+    oldest_entry = reflog[-1]
+    if refs.list_identities_of_commits_made([oldest_entry]):  # the entries before this commit have expired
+        before_start = f"{oldest_entry.commit}^@"
+    elif oldest_entry.commit == fork:
         return []
-    merged = refs.read_identities(reader, "--no-merges", "--topo-order", "--reverse", f"{branch_start}..{fork}")
+    else:
+        before_start = oldest_entry.commit
+    merged = refs.read_identities(reader, "--no-merges", "--topo-order", "--reverse", fork, "--not", before_start)
     return [commit for commit, identity in merged.items() if identity in own_identities]
 
 

@@ -39,12 +39,14 @@ def test_follower_lands_with_the_task_below_after_a_purge(project, command):
     assert "b" in list_files(project)
 
 
-def test_files_that_are_committed_after_a_purge_and_merged_upstream_are_recorded_as_landed(repo):
+@pytest.mark.parametrize("more_files", [{}, {"more": "more\n"}])
+def test_files_that_are_committed_after_a_purge_and_merged_upstream_are_recorded_as_landed(repo, more_files):
     repo.git("reset", "--quiet", repo.base, at=repo.a)
     recording.record_work(str(repo.a))
     repo.git("reflog", "expire", "--expire=now", "--all")
-    head = repo.commit(repo.a, {}, "Finish")
-    squash = repo.create_commit(repo.commit(repo.b, {"a": "a\nas the reviewer suggested\n"}), repo.base)
+    head = repo.commit(repo.a, more_files, "Finish")
+    reviewed = repo.commit(repo.b, {"a": "a\nas the reviewer suggested\n", **more_files})
+    squash = repo.create_commit(reviewed, repo.base)
     repo.git("update-ref", "refs/remotes/origin/main", squash)
     stacked.record_landings(str(repo.main), {head: squash})
     recording.record_work(str(repo.a))
