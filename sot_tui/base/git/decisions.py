@@ -20,7 +20,7 @@ class DecidedWork(NamedTuple):
     commits: tuple[str, ...] = ()
     """The commits and snapshots that hold rejected work. They are still known once its branch is gone."""
     worktree: str | None = None
-    """The worktree's id (`folder_ids.py`), by which a rejection is found after a move. A copy has it too."""
+    """The worktree's id (`folder_ids.py`), by which it is found after a restore or a move. A copy has it too."""
     fork: str | None = None
     """The commit of the base on which `tree` was built. None from an earlier release."""
 

@@ -31,7 +31,7 @@ def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection
     try:
         decisions = read_decisions(disk, os.environ).values()
         rejection = _find_rejection(decisions, checkout, target)
-        decision = recording.find_decision(decisions, checkout.git_folder)
+        decision = recording.find_decision(decisions, checkout)
         if rejection or decision is None or not decision.accepted_version:
             return Clearance(rejection=rejection)
         return _compare_with_acceptance(decision, checkout, only)
@@ -52,7 +52,7 @@ def _describe_unknown(error: Exception) -> str:
 
 
 def _find_rejection(decisions: Collection[Decision], checkout: Checkout, target: str) -> str | None:
-    if _is_rejected(recording.find_decision(decisions, checkout.git_folder), checkout):
+    if _is_rejected(recording.find_decision(decisions, checkout), checkout):
         return f"{checkout.branch} was rejected. To land it after all, accept it in its changes or with sot-tui accept"
     finder = RejectedWorkFinder(checkout, decisions)
     carried = [work.branch for work, commits in finder.find_predecessors().items() if commits]

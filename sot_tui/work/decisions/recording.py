@@ -52,26 +52,28 @@ def identify_checkout(git_folder: str, former_path: str | None = None) -> str:
 
 
 class CheckoutIdentity(NamedTuple):
-    """The two values by which a stored decision names a checkout."""
+    """The values by which a stored decision names a checkout."""
 
+    repository: str
     checkout: str
     worktree: str | None
 
     def is_subject_of(self, work: DecidedWork, *, is_rejected: bool) -> bool:
-        """Only a rejection follows a worktree to a new place, since a copy must not get the original's acceptance."""
+        """A decision follows a worktree that was restored. Only a rejection also holds in a copy of the project."""
         if work.checkout == self.checkout:
             return True
-        return is_rejected and work.worktree is not None and work.worktree == self.worktree
+        is_same_worktree = work.worktree is not None and work.worktree == self.worktree
+        return is_same_worktree and (is_rejected or work.repository == self.repository)
 
 
-def read_identity(git_folder: str) -> CheckoutIdentity:
+def read_identity(common: str, git_folder: str) -> CheckoutIdentity:
     """Raises OSError."""
-    return CheckoutIdentity(identify_checkout(git_folder), read_folder_id(git_folder))
+    return CheckoutIdentity(identify_repository(common), identify_checkout(git_folder), read_folder_id(git_folder))
 
 
-def find_decision(decisions: Iterable[Decision], git_folder: str) -> Decision | None:
+def find_decision(decisions: Iterable[Decision], checkout: Checkout) -> Decision | None:
     """Return the latest decision about a checkout. Several tasks may have worked there. Raises OSError."""
-    identity = read_identity(git_folder)
+    identity = read_identity(checkout.common, checkout.git_folder)
     own = (
         decision
         for decision in decisions
@@ -88,10 +90,10 @@ def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:
         checkout=identify_checkout(checkout.git_folder),
         branch=sanitize_line(checkout.branch or base_branch.find_branch_under_operation(checkout.git_folder)),
     )
-    if not is_rejected:
-        return work._replace(tree=snapshot.tree, fork=snapshot.fork)
     if is_task_branch(checkout, work.branch):
         work = work._replace(worktree=ensure_folder_id(checkout.git_folder))
+    if not is_rejected:
+        return work._replace(tree=snapshot.tree, fork=snapshot.fork)
     return work._replace(commits=_list_own_commits(checkout, work.branch))
 
 

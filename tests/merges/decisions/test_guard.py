@@ -1,13 +1,18 @@
 """What the stored decisions allow a checkout to land, without a daemon."""
 
 import os
+import shutil
+from pathlib import Path
 
 import pytest
 
 from sot_tui.base.git.decision_file import write_decisions
 from sot_tui.base.git.decisions import Decision
+from sot_tui.base.git.task_records import read_task_records
 from sot_tui.work.checkout import find_checkout
 from sot_tui.work.decisions import guard, recording
+from sot_tui.work.outcomes.lost_folders import restore_folder
+from sot_tui.work.outcomes.recording import record_work
 
 pytestmark = pytest.mark.guard
 
@@ -35,6 +40,24 @@ def test_accepted_work_may_land_until_a_file_changes(repo):
     assert read(repo, repo.a).explain_refusal([repo.base, repo.head()]) is None
     repo.write(repo.a, {"late": "\n"})
     assert "since you accepted it: late. " in read(repo, repo.a).explain_refusal([])
+
+
+def test_late_change_is_still_refused_after_the_folder_was_pruned_and_restored(repo):
+    decide(repo, repo.a)
+    repo.write(repo.a, {"late": "\n"})
+    record_work(str(repo.a))
+    shutil.rmtree(repo.a)
+    repo.git("worktree", "prune")
+    (record,) = read_task_records(str(repo.git_folder))
+    restore_folder(str(repo.git_folder), record, str(repo.a))
+    assert "since you accepted it: late. " in read(repo, repo.a).late_change
+
+
+def test_copy_of_a_project_does_not_get_its_acceptances(repo):
+    decide(repo, repo.a)
+    main, folder = (shutil.copytree(path, f"{path}-copy", symlinks=True) for path in (repo.main, repo.a))
+    Path(folder, ".git").write_text(f"gitdir: {main}/.git/worktrees/{repo.a.name}\n")
+    assert not read(repo, folder).is_accepted
 
 
 def test_refusal_names_no_file_that_came_from_the_base(repo):
