@@ -31,10 +31,13 @@ def read_clearance(disk: Disk, checkout: Checkout, target: str, only: Collection
     try:
         decisions = read_decisions(disk, os.environ).values()
         rejection = _find_rejection(decisions, checkout, target)
-        decision = recording.find_decision(decisions, checkout)
-        if rejection or decision is None or not decision.accepted_version:
+        decision = recording.find_decision(decisions, checkout.git_folder)
+        latest = decision or recording.find_decision_before_restore(decisions, checkout)
+        if rejection or latest is None or not latest.accepted_version:
             return Clearance(rejection=rejection)
-        return _compare_with_acceptance(decision, checkout, only)
+        clearance = _compare_with_acceptance(latest, checkout, only)
+        # An agent can write a worktree's id, so an acceptance that only the id has found can refuse, but not allow.
+        return clearance if decision else Clearance(late_change=clearance.late_change)
     except (SotError, OSError) as error:
         return Clearance(rejection=_describe_unknown(error))
 
@@ -52,7 +55,7 @@ def _describe_unknown(error: Exception) -> str:
 
 
 def _find_rejection(decisions: Collection[Decision], checkout: Checkout, target: str) -> str | None:
-    if _is_rejected(recording.find_decision(decisions, checkout), checkout):
+    if _is_rejected(recording.find_decision(decisions, checkout.git_folder), checkout):
         return f"{checkout.branch} was rejected. To land it after all, accept it in its changes or with sot-tui accept"
     finder = RejectedWorkFinder(checkout, decisions)
     carried = [work.branch for work, commits in finder.find_predecessors().items() if commits]

@@ -52,34 +52,46 @@ def identify_checkout(git_folder: str, former_path: str | None = None) -> str:
 
 
 class CheckoutIdentity(NamedTuple):
-    """The values by which a stored decision names a checkout."""
+    """The two values by which a stored decision names a checkout."""
 
-    repository: str
     checkout: str
     worktree: str | None
 
     def is_subject_of(self, work: DecidedWork, *, is_rejected: bool) -> bool:
-        """A decision follows a worktree that was restored. Only a rejection also holds in a copy of the project."""
+        """Only a rejection follows a worktree to a new place, since a copy must not get the original's acceptance."""
         if work.checkout == self.checkout:
             return True
-        is_same_worktree = work.worktree is not None and work.worktree == self.worktree
-        return is_same_worktree and (is_rejected or work.repository == self.repository)
+        return is_rejected and work.worktree is not None and work.worktree == self.worktree
 
 
-def read_identity(common: str, git_folder: str) -> CheckoutIdentity:
+def read_identity(git_folder: str) -> CheckoutIdentity:
     """Raises OSError."""
-    return CheckoutIdentity(identify_repository(common), identify_checkout(git_folder), read_folder_id(git_folder))
+    return CheckoutIdentity(identify_checkout(git_folder), read_folder_id(git_folder))
 
 
-def find_decision(decisions: Iterable[Decision], checkout: Checkout) -> Decision | None:
+def find_decision(decisions: Iterable[Decision], git_folder: str) -> Decision | None:
     """Return the latest decision about a checkout. Several tasks may have worked there. Raises OSError."""
-    identity = read_identity(checkout.common, checkout.git_folder)
+    identity = read_identity(git_folder)
     own = (
         decision
         for decision in decisions
         if decision.work and identity.is_subject_of(decision.work, is_rejected=bool(decision.rejected_version))
     )
     return max(own, key=lambda decision: decision.decided_at, default=None)
+
+
+def find_decision_before_restore(decisions: Iterable[Decision], checkout: Checkout) -> Decision | None:
+    """Return the latest decision about a worktree of this repository that had the checkout's id."""
+    worktree = read_folder_id(checkout.git_folder)
+    if worktree is None:
+        return None
+    repository = identify_repository(checkout.common)
+    earlier = (
+        decision
+        for decision in decisions
+        if decision.work and (decision.work.repository, decision.work.worktree) == (repository, worktree)
+    )
+    return max(earlier, key=lambda decision: decision.decided_at, default=None)
 
 
 def describe_work(snapshot: GitSnapshot, *, is_rejected: bool) -> DecidedWork:

@@ -39,7 +39,7 @@ class RejectedWorkFinder:
         checkout = self._checkout
         if not (self._rejections and checkout.head and checkout.base):
             return {}
-        identity = recording.read_identity(checkout.common, checkout.git_folder)
+        identity = recording.read_identity(checkout.git_folder)
         predecessors = {}
         for work in self._rejections:
             if identity.is_subject_of(work, is_rejected=True) or work.branch == checkout.branch:
@@ -59,9 +59,7 @@ class RejectedWorkFinder:
         if not folder:  # its worktree was removed, or has left the branch
             return any(entry.commit in work.commits for entry in self._read_reflog(branch))
         git_folder = worktrees.read_gitdir_from_dot_git_file(folder)
-        if not git_folder:
-            return False
-        return recording.read_identity(self._checkout.common, git_folder).is_subject_of(work, is_rejected=True)
+        return bool(git_folder) and recording.read_identity(git_folder).is_subject_of(work, is_rejected=True)
 
     @cached_property
     def remaining_bases(self) -> list[str]:

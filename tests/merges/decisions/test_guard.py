@@ -8,6 +8,7 @@ import pytest
 
 from sot_tui.base.git.decision_file import write_decisions
 from sot_tui.base.git.decisions import Decision
+from sot_tui.base.git.folder_ids import read_folder_id, write_folder_id
 from sot_tui.base.git.task_records import read_task_records
 from sot_tui.work.checkout import find_checkout
 from sot_tui.work.decisions import guard, recording
@@ -53,11 +54,21 @@ def test_late_change_is_still_refused_after_the_folder_was_pruned_and_restored(r
     assert "since you accepted it: late. " in read(repo, repo.a).late_change
 
 
-def test_copy_of_a_project_does_not_get_its_acceptances(repo):
+def test_worktree_gains_no_acceptance_by_taking_the_id_of_another(repo):
+    decide(repo, repo.a)
+    repo.git("reset", "--hard", "wt/a", at=repo.b)
+    own, other = (find_checkout(str(folder)).git_folder for folder in (repo.b, repo.a))
+    write_folder_id(own, read_folder_id(other))
+    assert not read(repo, repo.b).is_accepted
+
+
+def test_copy_of_a_project_is_not_held_to_its_acceptances(repo):
     decide(repo, repo.a)
     main, folder = (shutil.copytree(path, f"{path}-copy", symlinks=True) for path in (repo.main, repo.a))
     Path(folder, ".git").write_text(f"gitdir: {main}/.git/worktrees/{repo.a.name}\n")
     assert not read(repo, folder).is_accepted
+    Path(folder, "late").write_text("\n")
+    assert read(repo, folder).late_change is None
 
 
 def test_refusal_names_no_file_that_came_from_the_base(repo):
