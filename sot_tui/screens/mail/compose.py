@@ -329,9 +329,9 @@ class ComposeScreen(Dialog[None]):
             self._autosave_timer.stop()
         self._autosave_timer = self.set_timer(AUTOSAVE_SECS, self._save_draft)
 
-    @work(group="keep", exit_on_error=False)
-    async def _save_draft(self) -> None:
-        await self.dashboard.drafts.save(self._draft)
+    def _save_draft(self) -> None:
+        # The store owns the save, so that closing this dialog does not cancel it.
+        self.dashboard.drafts.sync_later(self._draft)
 
     @work(group="editor", exclusive=True, exit_on_error=False)
     async def action_open_editor(self) -> None:

@@ -235,3 +235,20 @@ async def test_editor_reports_a_terminal_that_cannot_be_suspended_and_keeps_the_
         await opened.until(lambda: "An editor cannot be opened" in opened.screen_text())
         assert compose_area(opened).text == "x"
         assert list((comm_home.parent / "state").rglob("message.txt")) == []
+
+
+@over_socket_in_gate
+async def test_draft_is_stored_although_its_dialog_closes_while_it_is_being_saved(comm_home: Path) -> None:
+    put_entries(comm_home, anna=IDLE)
+    async with joined_dashboard(comm_home, ROOMY) as opened:
+        opened.nav.select("anna")
+        await opened.pilot.press("r")
+        await wait_for_screen(opened, ComposeScreen)
+        dialog = opened.app.screen
+        store = dialog.dashboard.drafts
+        async with store._storage_lock:
+            await opened.pilot.press("x")
+            await opened.until(lambda: store.get("to:anna").stored)
+            await opened.pilot.press("escape")
+            await opened.until(lambda: not dialog.is_attached)
+        await opened.until(lambda: ['"text": "x"' in kept for kept in drafts(comm_home)] == [True])
