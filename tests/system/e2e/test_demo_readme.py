@@ -27,6 +27,9 @@ class Reader:
     def see(self, *texts):
         self.terminal.until(lambda: all(map(self.terminal.has_text, texts)), str(texts), DEADLINE_SECS)
 
+    def read_events(self):
+        return (self.folder / "state/sot/tui/events.log").read_text()
+
     def see_no(self, text):
         self.terminal.until(lambda: not self.terminal.has_text(text), f"the end of {text}", DEADLINE_SECS)
 
@@ -52,7 +55,7 @@ class Reader:
     def watch_the_review(self):
         """It ends before the first key is pressed."""
         self.see("Codex found a lost cent. It is fixed.")
-        events = (self.folder / "state/sot/tui/events.log").read_text()
+        events = self.read_events()
         assert "wake @shop-box: told it by its server" in events
         assert events.count("woke @shop-wt-rounding-box") == 2
         self.select("shop", "The fix is right.")
@@ -181,8 +184,12 @@ def follow(steps, folder):
     try:
         reader = Reader(terminal)
         reader.watch_the_review()
-        for step in steps:
-            step(reader)
+        try:
+            for step in steps:
+                step(reader)
+        except AssertionError as error:
+            error.add_note(reader.read_events())  # the screen may not show why a task has stopped
+            raise
         terminal.press("q")
         reader.see(OVER, "ended with 0")
         assert terminal.text().split() == f"{OVER} ended with 0".split()
