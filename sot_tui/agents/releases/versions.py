@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
 
 TESTED = {
-    "claude": "2.1.359",
-    "codex": "0.177.4",
+    "claude": "2.1.361",
+    "codex": "0.183.0",
     "gemini": "0.72.0",
     "copilot": "1.0.102",
     "opencode": "2.2.5",
