@@ -18,6 +18,7 @@ COLOURS = {
     "header": "Colour",
     "options": [{"label": "Red", "description": "like a rose"}, {"label": "Blue", "description": "like the sea"}],
 }
+WAITING_QUESTION = "message_user/request_user_input"
 WAIT = "until test -e go; do sleep 0.2; done"
 _ESCALATED = {"sandbox_permissions": "require_escalated", "justification": "to have it"}
 _TOUCH = {"command": "touch one", "description": "Make the file"}
@@ -41,7 +42,9 @@ CALLS = {
     "codex": {
         "make one": ToolCall("exec_command", {"cmd": "touch one", **_ESCALATED}),
         "long one": ToolCall("exec_command", {"cmd": LONG, **_ESCALATED}),
-        "ask me": ToolCall("request_user_input", {"questions": [{"id": "colour", **COLOURS}]}),
+        "ask me": ToolCall(
+            "request_user_input_async", {"questions": [{"title": COLOURS["question"], "options": ["Red", "Blue"]}]}
+        ),
         "run comm-poll.sh": ToolCall("exec_command", {"cmd": "comm-poll.sh", **_ESCALATED}),
         "join them": ToolCall("exec_command", {"cmd": "sot-tui join"}),
         "door-test`": ToolCall("exec_command", {"cmd": "touch door-test", **_ESCALATED}),
@@ -81,16 +84,22 @@ def tell_codex_of_version(machine, version):
 
 
 def codex(machine, url, trusted):
+    """No model is named, so Codex takes its default. With a name that it does not list, it would have other tools."""
     tell_codex_of_version(machine, "0.0.1")
     machine.write(
         ".codex/config.toml",
-        'model = "stand-in"\nmodel_provider = "here"\napproval_policy = "on-request"\n'
+        'model_provider = "here"\napproval_policy = "on-request"\n'
         'sandbox_mode = "workspace-write"\nanalytics.enabled = false\n'
-        "features.default_mode_request_user_input = true\n"
         f'[model_providers.here]\nname = "here"\nbase_url = "{url}/v1"\nwire_api = "responses"\n'
         + (f'[projects."{machine.project}"]\ntrust_level = "trusted"\n' if trusted else ""),
     )
     return {}
+
+
+def choose_unlisted_codex_model(machine):
+    """Call this after `set_up`. Only such a model has `WAITING_QUESTION`, by default just in plan mode."""
+    settings = 'model = "stand-in"\nfeatures.default_mode_request_user_input = true\n'
+    machine.write(".codex/config.toml", settings + (machine.home / ".codex/config.toml").read_text())
 
 
 def gemini(machine, url, _trusted):

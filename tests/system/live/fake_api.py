@@ -7,6 +7,7 @@ with a tool call, whose result then gets the short reply. It needs no API key.
 from __future__ import annotations
 
 import json
+import re
 import threading
 import time
 import uuid
@@ -37,12 +38,22 @@ CUT = "cut"
 
 
 class ToolCall(NamedTuple):
-    """A tool call that the fake model replies with."""
+    """A tool call that the fake model replies with.
+
+    A tool in one of Codex's namespaces is `NAMESPACE/TOOL`. Codex offers most tools only to scripts, so a call of one
+    of those is sent as a script. Its `apply_patch` takes the argument `patch`.
+    """
 
     tool: str
     arguments: dict[str, Any]
     parallel_call: ToolCall | None = None
     """A further call in the same message. Only for Claude."""
+
+
+def codex_script(*steps: ToolCall | str) -> ToolCall:
+    """Return one script that takes these steps in order. Each is a call, whose result is printed, or JavaScript."""
+    lines = [step if isinstance(step, str) else _format_script_line(step) for step in steps]
+    return ToolCall("exec", {"source": "\n".join(lines)})
 
 
 class FakeModelApi:
@@ -79,6 +90,8 @@ class FakeModelApi:
 
         def answer(turns: list[dict[str, Any]]) -> tuple[float, ToolCall | None]:
             self.replies_allowed.wait()
+            if turns and (wait := _wait_for_running_script(turns[-1])):
+                return 0.0, wait
             if turns and self.choose_call:
                 return 0.0, self.choose_call(turns)
             return (0.0, self.script.pop(0)) if turns and self.script else _choose_reply(pause_s, self.calls, turns)
@@ -94,6 +107,7 @@ class FakeModelApi:
                 if kind not in _CONVERSATION_KEYS:
                     self._json({"input_tokens": 1})
                     return
+                _move_tools_out_of_input(request)
                 request_times.append(time.monotonic())
                 requests.append(request)
                 turns = request.get(_CONVERSATION_KEYS[kind], []) if request.get("tools") else []
@@ -179,6 +193,26 @@ _CONVERSATION_KEYS = {"messages": "messages", "responses": "input", "streamGener
 """Maps the last segment of each API's path to the request key that holds the conversation."""
 
 
+def _move_tools_out_of_input(request: dict[str, Any]) -> None:
+    """Put Codex's tools under `tools`, where the other agents have theirs. It sends them as items of the input.
+
+    Its request for a title is left without tools, as theirs are, so that it does not count as a turn.
+    """
+    metadata = json.loads(request.get("client_metadata", {}).get("x-codex-turn-metadata", "{}"))
+    for item in list(request.get("input", ())):
+        if item.get("type") == "additional_tools":
+            request["input"].remove(item)
+            request["tools"] = [*request.get("tools", ()), *item["tools"]]
+    if metadata.get("thread_source") == "thread_title":
+        request.pop("tools", None)
+
+
+def _wait_for_running_script(item: dict[str, Any]) -> ToolCall | None:
+    """Return the call with which Codex's models wait for a script that has outlasted its own call."""
+    running = re.search(r"Script running with cell ID (\w+)", json.dumps(item.get("output")))
+    return ToolCall("wait", {"cell_id": running[1]}) if running else None
+
+
 def _overload_error(kind: str) -> tuple[dict[str, Any], int]:
     if kind == "responses":
         return {"error": {"type": "server_error", "code": "server_is_overloaded", "message": "Overloaded"}}, 503
@@ -190,7 +224,7 @@ def _events(
 ) -> list[dict[str, Any]]:
     if kind == "messages":
         return _claude_events(request, call, reply, is_long=is_long)
-    return _codex_events(call, reply) if kind == "responses" else _gemini_events(call, reply)
+    return _codex_events(request, call, reply) if kind == "responses" else _gemini_events(call, reply)
 
 
 def _send(file: BufferedIOBase, events: list[dict[str, Any]], pause_s: float, may_go_on: threading.Event) -> None:
@@ -265,17 +299,39 @@ def _claude_tool_events(call: ToolCall, index: int = 1) -> list[dict[str, Any]]:
     ]
 
 
-def _codex_events(call: ToolCall | None, reply: str) -> list[dict[str, Any]]:
-    item: dict[str, Any] = {
-        "type": "message", "role": "assistant", "id": f"item_{uuid.uuid4().hex}",
-        "content": [{"type": "output_text", "text": reply}],
-    }  # fmt: skip
+def _format_script_line(call: ToolCall) -> str:
+    argument = call.arguments["patch"] if call.tool == "apply_patch" else call.arguments
+    return f"text(await tools.{call.tool.replace('/', '__')}({json.dumps(argument)}));"
+
+
+def _list_codex_tools(request: dict[str, Any]) -> set[str]:
+    """Return the tools that the model may call outside a script, named as in a `ToolCall`."""
+    names = set()
+    for entry in request["tools"]:
+        if entry["type"] == "namespace":
+            names |= {f"{entry['name']}/{tool['name']}".removeprefix("functions/") for tool in entry["tools"]}
+        else:
+            names.add(entry.get("name", entry["type"]))
+    return names
+
+
+def _codex_call_item(request: dict[str, Any], call: ToolCall) -> dict[str, Any]:
+    offered = _list_codex_tools(request)
+    if "exec" in offered and call.tool not in offered:
+        call = codex_script(call)
+    if call.tool == "exec":
+        return {"type": "custom_tool_call", "name": "exec", "input": call.arguments["source"]}
+    namespace, _, name = call.tool.rpartition("/")
+    item = {"type": "function_call", "name": name, "arguments": json.dumps(call.arguments)}
+    return item | {"namespace": namespace} if namespace else item
+
+
+def _codex_events(request: dict[str, Any], call: ToolCall | None, reply: str) -> list[dict[str, Any]]:
+    item: dict[str, Any] = {"id": f"item_{uuid.uuid4().hex}"}
     if call:
-        item = {"type": "function_call", "id": f"item_{uuid.uuid4().hex}", "call_id": f"call_{uuid.uuid4().hex}"}
-        namespace, _, name = call.tool.rpartition("/")
-        item |= {"name": name, "arguments": json.dumps(call.arguments)} | (
-            {"namespace": namespace} if namespace else {}
-        )
+        item |= {"call_id": f"call_{uuid.uuid4().hex}", **_codex_call_item(request, call)}
+    else:
+        item |= {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": reply}]}
     usage = {"input_tokens": 1, "output_tokens": 1, "total_tokens": 2}
     return [
         {"type": "response.created", "response": {"id": "resp_1"}},

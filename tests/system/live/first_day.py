@@ -22,7 +22,7 @@ from tests.system.usability.source_clone import clone, commit
 
 _DEVELOPER_ENVIRONMENT = dict(os.environ)
 """The environment before any test redirects it. pip needs it to find its index and its cache."""
-_READY_TEXT = {"claude": "mode on", "codex": "stand-in"}
+_READY_TEXT = {"claude": "mode on", "codex": "default ·"}
 _DEVELOPER_VARIABLE_PREFIXES = (
     "SOT_",
     "PYTHON",
