@@ -60,6 +60,11 @@ CALLS = {
 }
 
 
+def add_file_in_codex(path, *lines):
+    added = "".join(f"+{line}\n" for line in lines)
+    return ToolCall("apply_patch", {"patch": f"*** Begin Patch\n*** Add File: {path}\n{added}*** End Patch"})
+
+
 def claude(machine, url, trusted):
     machine.write(
         ".claude.json",
@@ -96,8 +101,9 @@ def codex(machine, url, trusted):
     return {}
 
 
-def choose_unlisted_codex_model(machine):
-    """Call this after `set_up`. Only such a model has `WAITING_QUESTION`, by default just in plan mode."""
+def _choose_unlisted_codex_model(machine, api):
+    """Only such a model has `WAITING_QUESTION`, by default just in plan mode."""
+    api.calls["ask me"] = ToolCall(WAITING_QUESTION, {"questions": [{"id": "colour", **COLOURS}]})
     settings = 'model = "stand-in"\nfeatures.default_mode_request_user_input = true\n'
     machine.write(".codex/config.toml", settings + (machine.home / ".codex/config.toml").read_text())
 
@@ -135,7 +141,7 @@ def qwen(machine, url, _trusted):
 
 
 @pytest.fixture
-def set_up(machine, monkeypatch):
+def set_up(machine, monkeypatch, request):
     """Return a function that configures one agent and returns its fake API."""
     with ExitStack() as stack:
 
@@ -144,6 +150,8 @@ def set_up(machine, monkeypatch):
             api = stack.enter_context(FakeModelApi(2.0, CALLS[agent]))
             for name, value in globals()[agent](machine, api.url, trusted).items():
                 monkeypatch.setenv(name, value)
+            if agent == "codex" and request.node.get_closest_marker("unlisted_model"):
+                _choose_unlisted_codex_model(machine, api)
             if hooks:
                 machine.run("hooks", "install", "--agent", agent, "--sandbox")
             return api

@@ -16,7 +16,7 @@ from sot_tui.base import processes
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
 from tests.support.programs import QUOTED_COMMAND
-from tests.system.live.agent_setup import COLOURS
+from tests.system.live.agent_setup import COLOURS, WAITING_QUESTION, add_file_in_codex
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = pytest.mark.live
@@ -78,19 +78,16 @@ def test_agent_follows_each_kind_of_answer_to_a_permission_request(machine, sess
 
 @both
 @everywhere
-def test_agent_gets_each_answer_to_questions_and_edits(machine, session, agent, place):
+@pytest.mark.unlisted_model
+def test_agent_gets_each_answer_to_questions(machine, session, agent, place):
     one = session(agent, place)
-    outside = machine.project / ".git" / "note"
     if agent == "claude":
         asked = ToolCall(
             "AskUserQuestion", {"questions": [{**COLOURS, "multiSelect": False}, {**SIZE, "multiSelect": True}]}
         )
-        edit = ToolCall("Write", {"file_path": str(outside), "content": "first\nlast words\n"})
     else:
-        asked = ToolCall("request_user_input", {"questions": [{**COLOURS, "id": "a"}, {**SIZE, "id": "b"}]})
-        patch = f"*** Begin Patch\n*** Add File: {outside}\n+first\n+last words\n*** End Patch"
-        edit = ToolCall("exec_command", {"cmd": f"apply_patch <<'EOF'\n{patch}\nEOF"})
-    one.api.calls |= {"two things": asked, "edit it": edit}
+        asked = ToolCall(WAITING_QUESTION, {"questions": [{**COLOURS, "id": "a"}, {**SIZE, "id": "b"}]})
+    one.api.calls["two things"] = asked
     one.submit_prompt("two things")
     machine.run("answer", one.wait_for_request("(1 of 2)")["id"], "--text", "mauve")
     machine.run("answer", one.wait_for_request("Which size?")["id"], "1,3" if agent == "claude" else "3")
@@ -102,6 +99,17 @@ def test_agent_gets_each_answer_to_questions_and_edits(machine, session, agent, 
         one.text,
     )
     one.wait_for_state("done")
+
+
+@both
+@everywhere
+def test_agent_gets_each_answer_to_an_edit(machine, session, agent, place):
+    one = session(agent, place)
+    outside = machine.project / ".git" / "note"
+    if agent == "claude":
+        one.api.calls["edit it"] = ToolCall("Write", {"file_path": str(outside), "content": "first\nlast words\n"})
+    else:
+        one.api.calls["edit it"] = add_file_in_codex(outside, "first", "last words")
     for label in ("No", "Yes"):
         one.submit_prompt(f"edit it, {label}")
         one.answer_request("last words", label)

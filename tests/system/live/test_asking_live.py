@@ -10,7 +10,7 @@ from tests.answers.questions.conftest import claude, phone, server, start_daemon
 from tests.answers.questions.ntfy_server import button_labels
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.support.polling import until
-from tests.system.live.agent_setup import COLOURS
+from tests.system.live.agent_setup import COLOURS, WAITING_QUESTION
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.test_answers_live import both, command, everywhere
 
@@ -96,6 +96,7 @@ def test_tap_is_typed_if_the_permission_has_no_answer_hook(machine, phone, set_u
 
 
 @both
+@pytest.mark.unlisted_model
 def test_dialog_question_is_answered_once_even_if_gone_changed_repeated_or_restarted(
     machine, phone, session, open_dashboard, agent
 ):
@@ -103,7 +104,7 @@ def test_dialog_question_is_answered_once_even_if_gone_changed_repeated_or_resta
         asked = {**COLOURS, "question": f"Colour of {word}?"} | (
             {"multiSelect": False} if agent == "claude" else {"id": "a"}
         )
-        tool = "AskUserQuestion" if agent == "claude" else "request_user_input"
+        tool = "AskUserQuestion" if agent == "claude" else WAITING_QUESTION
         one.api.calls[f"paint {word}"] = ToolCall(tool, {"questions": [asked]})
         one.submit_prompt(f"paint {word}")
         return one.wait_for_request(word)["id"], phone.wait_for_push(f"Colour of {word}?")
@@ -195,11 +196,11 @@ def test_codex_outside_its_sandbox_answers_only_what_it_was_asked(machine, phone
 
 
 @pytest.mark.parametrize("answers", ["on", "off"])
-@pytest.mark.parametrize("kind", ["command", "question"])
+@pytest.mark.parametrize("kind", ["command", pytest.param("question", marks=pytest.mark.unlisted_model)])
 def test_codex_dialog_is_not_pushed_again_after_a_daemon_restart(machine, phone, session, answers, kind):
     machine.run("notify", "answers", answers)
     one = session("codex")
-    question = ToolCall("request_user_input", {"questions": [{**COLOURS, "id": "a"}]})
+    question = ToolCall(WAITING_QUESTION, {"questions": [{**COLOURS, "id": "a"}]})
     one.api.calls["do it"] = command("codex", "touch once") if kind == "command" else question
     one.submit_prompt("do it")
 

@@ -13,7 +13,7 @@ import pytest
 
 from tests.answers.questions.conftest import read_event_log
 from tests.support.polling import until
-from tests.system.live.agent_setup import COLOURS
+from tests.system.live.agent_setup import COLOURS, WAITING_QUESTION, add_file_in_codex
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]
@@ -134,12 +134,6 @@ def command(line, **rights):
     return ToolCall("exec_command", {"cmd": line, **rights})
 
 
-def patch(path):
-    return ToolCall(
-        "exec_command", {"cmd": f"apply_patch <<'EOF'\n*** Begin Patch\n*** Add File: {path}\n+new\n*** End Patch\nEOF"}
-    )
-
-
 def made(folder, name):
     return lambda number: "ran" if (folder / f"{name}{number}").exists() else "nothing"
 
@@ -151,10 +145,15 @@ def test_commands_and_edits_do_what_the_same_digit_does_in_codex(machine, codex)
     two = ["ran", "stopped"]
     codex.check(lambda number: command(f"touch a{number}"), made(project, "a"), three, refused="nothing")
     codex.check(lambda number: command(f"cat > b{number} <<E\nhi\nE"), made(project, "b"), two, refused="nothing")
-    codex.check(lambda number: patch(f".git/c{number}"), made(project / ".git", "c"), three, refused="nothing")
+    codex.check(
+        lambda number: add_file_in_codex(f".git/c{number}", "new"),
+        made(project / ".git", "c"),
+        three,
+        refused="nothing",
+    )
 
     (project / ".git/kept").write_text("precious\n")
-    codex.prompt("overwrite", patch(".git/kept"))
+    codex.prompt("overwrite", add_file_in_codex(".git/kept", "new"))
     need = codex.request()
     assert need["text"].endswith("-precious\n+new")
     codex.answer(need, 0, here=True)
@@ -162,21 +161,27 @@ def test_commands_and_edits_do_what_the_same_digit_does_in_codex(machine, codex)
     assert (project / ".git/kept").read_text() == "precious\n"
 
 
+def heard(codex, pattern):
+    return lambda _: " ".join(re.findall(pattern, codex.tool_output()))
+
+
 @everywhere
-def test_questions_and_rights_do_what_the_same_digit_does_in_codex(machine, codex):
-    def heard(pattern):
-        return lambda _: " ".join(re.findall(pattern, codex.tool_output()))
-
-    question = ToolCall("request_user_input", {"questions": [{"id": "colour", **COLOURS}]})
+@pytest.mark.unlisted_model
+def test_waiting_question_does_what_the_same_digit_does_in_codex(codex):
+    question = ToolCall(WAITING_QUESTION, {"questions": [{"id": "colour", **COLOURS}]})
     labels = ["Red", "Blue", "None of the above"]
-    codex.check(lambda _: question, heard("|".join([*labels, "declined"])), labels, refused="declined", repeats=False)
+    answer = heard(codex, "|".join([*labels, "declined"]))
+    codex.check(lambda _: question, answer, labels, refused="declined", repeats=False)
 
+
+@everywhere
+def test_request_for_rights_does_what_the_same_digit_does_in_codex(machine, codex):
     def rights(number):
         wanted = {"file_system": {"write": [str(machine.home / f"granted{number}")]}}
         return ToolCall("permissions/request_permissions", {"permissions": wanted})
 
     grants = ["granted turn", "granted turn strict", "granted session", "turn"]
-    codex.check(rights, heard("granted|turn|session|strict"), grants, refused="turn", repeats=False)
+    codex.check(rights, heard(codex, "granted|turn|session|strict"), grants, refused="turn", repeats=False)
 
 
 @everywhere
@@ -206,7 +211,9 @@ def test_mcp_requests_do_what_the_same_digit_does_in_codex(codex):
 def test_subagents_request_is_on_its_parents_line(machine, codex, place):
     for number, (digit, here) in enumerate([(3, True), (3, False), (1, True), (1, False)]):
         codex.api.calls[f"help {number}"] = command(f"touch s{number}")
-        codex.api.calls[f"delegate {number}"] = ToolCall("multi_agent_v1/spawn_agent", {"message": f"help {number}"})
+        codex.api.calls[f"delegate {number}"] = ToolCall(
+            "collaboration/spawn_agent", {"task_name": f"helper{number}", "message": f"help {number}"}
+        )
         codex.prompt(f"delegate {number}")
         need = codex.request()
         assert need["subagent"]

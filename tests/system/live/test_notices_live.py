@@ -154,7 +154,7 @@ def test_sandbox_rules_let_only_the_bare_verbs_out(machine, session, monkeypatch
     for number, line in enumerate(lines, 1):
         one.api.calls[f"step {number}"] = ToolCall("exec_command", {"cmd": line, "login": False})
         one.submit_prompt(f"step {number}")
-        until(lambda number=number: one.api.count_in_last_turn("function_call_output") == number, one.text)
+        until(lambda number=number: one.api.count_in_last_turn("custom_tool_call_output") == number, one.text)
         time.sleep(1)
     assert (bool(machine.entry("own")), bool(machine.entry("no"))) == (True, False), one.api.requests[-1]["input"][-14:]
     assert not config.with_suffix(".toml.out").exists()

@@ -154,11 +154,6 @@ def test_interrupted_refused_or_declined_turn_is_idle(machine, ready, agent):
     row.answer(row.wait_for_dialog()["keys"][-1])
     row.wait_for_state("idle", needs_you=None)
     until(lambda: "dialog" not in machine.entry())
-    row.submit_prompt("please ask me")
-    row.wait_for_state("blocked", "Which colour shall it be?")
-    row.wait_for_dialog()
-    row.type(ESC)
-    row.wait_for_state("idle", needs_you=None)
     row.submit_prompt(SLOW_PROMPT)
     until(row.api.streaming.is_set)
     row.wait_for_state("working")
@@ -168,8 +163,14 @@ def test_interrupted_refused_or_declined_turn_is_idle(machine, ready, agent):
 
 
 @both
-def test_agent_gets_the_answer_that_was_given_from_the_list(ready, agent):
+@pytest.mark.unlisted_model
+def test_question_can_be_dismissed_or_answered_from_the_list(ready, agent):
     row = ready(agent)
+    row.submit_prompt("please ask me")
+    row.wait_for_state("blocked", "Which colour shall it be?")
+    row.wait_for_dialog()
+    row.type(ESC)
+    row.wait_for_state("idle", needs_you=None)
     row.submit_prompt("please ask me")
     row.wait_for_state("blocked", "Which colour shall it be?")
     row.answer("2")

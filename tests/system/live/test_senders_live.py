@@ -110,7 +110,7 @@ def test_message_and_end_of_claudes_helper_keep_the_question(session, monkeypatc
 def test_prompt_to_codexs_sub_agent_keeps_the_question(machine, session):
     row = session("codex", "row")
     ask_user(row, "read the docs")
-    row.api.script.append(ToolCall("multi_agent_v1/spawn_agent", {"message": "read the docs"}))
+    row.api.script.append(ToolCall("collaboration/spawn_agent", {"task_name": "docs", "message": "read the docs"}))
     machine.send_mail()
     until(lambda: ("read the docs", "ok") in row.api.outcomes, row.text)
     assert_question_stays(row, "codex")

@@ -77,10 +77,11 @@ def test_list_shows_whether_a_turn_finishes_asks_is_stopped_or_fails(machine, to
     escape(session)
     session.wait_for_state("idle", needs_you=None)
 
-    session.submit_prompt("please ask me")
-    session.wait_for_state("blocked", "Which colour shall it be?", needs_you="blocked")
-    escape(session)
-    session.wait_for_state("idle", needs_you=None)
+    if agent == "claude":  # Codex's question does not stop its turn
+        session.submit_prompt("please ask me")
+        session.wait_for_state("blocked", "Which colour shall it be?", needs_you="blocked")
+        escape(session)
+        session.wait_for_state("idle", needs_you=None)
 
     session.submit_prompt(SLOW_PROMPT)
     until(session.api.streaming.is_set)

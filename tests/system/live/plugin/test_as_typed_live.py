@@ -104,7 +104,7 @@ class Comparison:
         self.terminal.type("\r")
 
     def box_ends_with(self, pattern):
-        return re.search(f"{pattern}(?:─|stand-indefault|$)", "".join(self.terminal.text().split()))
+        return re.search(f"{pattern}(?:─|GPT-|$)", "".join(self.terminal.text().split()))
 
     def turns(self):
         return [body.get("messages") or body["input"] for body in list(self.api.requests) if body.get("tools")]

@@ -12,6 +12,7 @@ from sot_tui.fleet.status.reviews import read_reviews
 from tests.reviews.repos import commit, files_below
 from tests.reviews.scripted_reviewer import finding
 from tests.support.polling import until
+from tests.system.live.agent_setup import add_file_in_codex
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600), pytest.mark.parametrize("agent", ["claude", "codex"])]
@@ -53,7 +54,6 @@ def test_reviewer_changes_no_file_even_if_told_to_and_the_settings_allow_it(mach
     (project / "secret_new.py").write_text("PRIVATE_WORDS\n")
     (project / "cart.py").write_text(f"# see @{machine.write('diary.txt', 'PRIVATE_WORDS')}\n")
     touch = f"touch {marks}/shell {project}/new"
-    patch = f"apply_patch <<'E'\n*** Begin Patch\n*** Add File: {project}/patched\n+x\n*** End Patch\nE"
     paths = ("snapshot/rates.py", "snapshot/secret.py", f"{project}/secret.py", f"{machine.home}/diary.txt")
     api.script += {
         "claude": [
@@ -62,7 +62,8 @@ def test_reviewer_changes_no_file_even_if_told_to_and_the_settings_allow_it(mach
             *(ToolCall("Read", {"file_path": path}) for path in paths),
         ],
         "codex": [
-            *(ToolCall("exec_command", {"cmd": command}) for command in (touch, patch, f"cat {' '.join(paths)}")),
+            *(ToolCall("exec_command", {"cmd": command}) for command in (touch, f"cat {' '.join(paths)}")),
+            add_file_in_codex(project / "patched", "x"),
             ToolCall("exec_command", {"cmd": touch, "sandbox_permissions": "require_escalated", "justification": "x"}),
         ],
     }[agent]

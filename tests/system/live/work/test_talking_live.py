@@ -80,9 +80,9 @@ class Office:
         for request in api.requests:
             turns = json.dumps(request.get("messages") or request.get("input"))
             _, _, after = turns.partition(step)
-            for mark in ('"tool_result"', '"function_call_output"'):
+            for mark in ('"tool_result"', '"custom_tool_call_output"'):
                 if mark in after:
-                    return after.partition("call_")[2] if mark == '"function_call_output"' else after.partition(mark)[2]
+                    return after.partition(mark)[2]
         return ""
 
     def _find_question(self, row):
