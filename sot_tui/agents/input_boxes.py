@@ -43,6 +43,8 @@ class InputBoxStyle(NamedTuple):
     """Matches the placeholder of an empty box. Dim text always counts as a placeholder."""
     hint_color: str = "(?!)"
     """Fully matches a colour, such as `808080`, that placeholders have and the user's text never has."""
+    decoration: str = "(?!)"
+    """Fully matches a character that the agent scatters around the placeholder of an empty box."""
     collapsed: str = "(?!)"
     """Matches the placeholder for a long paste, with its spaces removed."""
     lines_beyond_breaks: tuple[int, ...] = (1,)
@@ -90,6 +92,8 @@ SHELL_MODE = "its input box is in shell mode"
 _VIM = "its input box is in vim's normal mode"
 CODEX_LIST = "Codex shows its list of tasks. Open one there, or end it and run it again"
 _NUMBERED_IMAGE = r"\[Image#\d+\]"
+_CODEX_STAR = "[⠁⠂⠄⠈⠐⠠⡀⢀]"
+"""With an Astra model, these twinkle in the empty box for the first 15 seconds of a conversation."""
 _VIM_MODES = (_VIM, r"-- (?:NORMAL|VISUAL|REPLACE)\b")
 
 
@@ -123,7 +127,8 @@ STYLES = {
     ),
     codex.TABLE.key: InputBoxStyle(
         OPEN,
-        mark="[›»](?: |$)",
+        mark=f"[›»](?: |{_CODEX_STAR}|$)",
+        decoration=_CODEX_STAR,
         margin="  |$",
         shell_mark="!(?: |$)",
         collapsed=r"\[(?:PastedContent\d+chars|Image#\d+)\](?:#\d+)?",

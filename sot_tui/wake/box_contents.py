@@ -65,6 +65,7 @@ class BoxContents:
         letters = [letter for row in range(box.first, box.last + 1) for letter in _list_letters(self._read_row(row))]
         if lines[0].strip() and re.match(self.style.hint, shown):
             return not self._has_placeholder(letters)
+        letters = [letter for letter in letters if not re.fullmatch(self.style.decoration, letter.data)]
         return bool(letters) and self._is_drawn_as_hint(letters)
 
     def ends_with_line_break(self) -> bool:

@@ -44,8 +44,6 @@ GLYPH = "❯"
 """The symbol that starts Claude Code's input line, U+276F."""
 NO_BREAK = "\u00a0"
 """The character after the glyph on the input line. In a menu, the glyph is followed by a plain space."""
-CODEX_GLYPH = "›"
-"""The symbol that starts Codex's input line, U+203A. A plain space follows it."""
 SHELL_GLYPH = "!"
 """Replaces the glyph while Claude Code is in shell mode."""
 WAKE_BOX = InputBoxStyle(BORDERED, mark=f" *{GLYPH}{NO_BREAK}", strict=True)
@@ -145,24 +143,6 @@ def read_input_box_state(screen: ScreenSnapshot, definition: AgentDefinition) ->
 
 def get_wake_style(definition: AgentDefinition) -> InputBoxStyle:
     return WAKE_BOX if definition.has_protocol_screen else get_input_box_style(definition) or WAKE_BOX
-
-
-def read_codex_input_box_state(screen: ScreenSnapshot) -> InputBoxState:
-    """Return the state of the input box on a Codex screen. This is only for display: Codex is never woken by typing."""
-    lines = read_screen_lines(screen)
-    cursor_row = screen.cursor_y
-    line = lines[cursor_row]
-    if not line.startswith(f"{CODEX_GLYPH} ") and line != CODEX_GLYPH:
-        return InputBoxState(InputBoxAvailability.REFUSED, NO_GLYPH)
-    content = text_without_dim_chars(screen.rows[cursor_row][2:]).rstrip(" ")
-    if content == WAKE_LINE and screen.cursor_x == 2 + len(WAKE_LINE):
-        return InputBoxState(InputBoxAvailability.HOLDS, f"it holds {WAKE_LINE}")
-    below = screen.rows[cursor_row + 1] if cursor_row + 1 < screen.lines else ()
-    if content or text_without_dim_chars(below).strip(" "):
-        return InputBoxState(InputBoxAvailability.REFUSED, DRAFT)
-    if screen.cursor_x != 2 or not screen.cursor_visible:
-        return InputBoxState(InputBoxAvailability.REFUSED, CURSOR_ELSEWHERE)
-    return InputBoxState(InputBoxAvailability.FREE)
 
 
 def text_without_dim_chars(cells: Sequence[Cell]) -> str:

@@ -124,7 +124,7 @@ class RecordingPlayer:
         )
         prompt_state = decision.prompt
         if definition.server and not definition.input:
-            prompt_state = prompt.read_codex_input_box_state(screen)
+            prompt_state = prompt.read_input_box_state(screen, definition)
         # An answered dialog stays on screen for a moment.
         is_just_answered = at - self._answered_at < dialog.RECHECK_SECS
         if waiting and not is_just_answered:

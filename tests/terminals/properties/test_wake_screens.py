@@ -57,7 +57,6 @@ def test_any_screen_is_read_without_an_error(text: str, columns: int, lines: int
     terminal = TerminalEmulator(columns, lines)
     terminal.feed(text.encode("utf-8", "replace"), 0.0)
     screen = terminal.snapshot(0.0)
-    prompt.read_codex_input_box_state(screen)
     dialog.detect_dialog(screen)
     choices.parse_dialog(screen)
     policy.get_screen_region_watched_for_changes(screen)

@@ -129,10 +129,8 @@ def test_wake_is_refused_unless_the_input_box_is_exactly_free_or_holds_the_line(
         prompt.read_claude_input_box_state(box(start, f"x comm-poll.sh{CURSOR}")),
         prompt.read_claude_input_box_state(box(start[:14] + CURSOR + start[14:], "  comm-poll.sh")),
         prompt.read_claude_input_box_state(box(f"{MARK}{CURSOR}a{DIM} hint{PLAIN}")),
-        prompt.read_codex_input_box_state(draw(f"› {CURSOR}draft")),
-        prompt.read_codex_input_box_state(draw(f"›    {CURSOR}")),
     ]
-    assert [state.verdict for state in states] == [InputBoxAvailability.REFUSED] * 5
+    assert [state.verdict for state in states] == [InputBoxAvailability.REFUSED] * 3
 
 
 def test_rule_that_is_short_or_has_other_text_is_not_a_border():
