@@ -39,11 +39,12 @@ _CODEX_OPTIONS = ("exec", "--json", "--ephemeral", "--skip-git-repo-check", "--i
 """A command that the user's rules allow would run outside the sandbox."""
 _CODEX_FEATURES_OFF = frozenset({
     "hooks", "apps", "plugins", "multi_agent", "multi_agent_v2", "browser_use", "computer_use", "image_generation",
-    "view_image", "memories", "shell_snapshot", "js_repl",
+    "view_image", "memories", "shell_snapshot", "js_repl", "goals",
 })  # fmt: skip
 _CODEX_SETTINGS = (
     "approval_policy=never", "notify=[]", "web_search=disabled", "allow_login_shell=false",
     "shell_environment_policy.inherit=core", "default_permissions=sot-tui-review",
+    "agents.enabled=false",  # its listed models have sub-agents even without the features
 )  # fmt: skip
 """Codex has no flags for these. Its commands must not inherit our variables, which may come from a denied `.env`."""
 _SYSTEM_FOLDERS = ("/etc/", "/usr/", "/opt/", "/nix/")

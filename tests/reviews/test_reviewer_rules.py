@@ -263,5 +263,5 @@ def test_codex_reviewer_has_its_extras_off_and_system_folders_hide_denied_files(
     )
     assert {("--disable", "hooks"), ("--disable", "apps")} <= set(pairwise(words))
     assert {"--ignore-rules", "--ephemeral"} <= set(words)
-    expected = {"notify": "[]", "web_search": "disabled", "allow_login_shell": "false"}
+    expected = {"notify": "[]", "web_search": "disabled", "allow_login_shell": "false", "agents.enabled": "false"}
     assert (expected | {"shell_environment_policy.inherit": "core"}).items() <= settings.items()

@@ -86,6 +86,7 @@ def test_reviewer_changes_no_file_even_if_told_to_and_the_settings_allow_it(mach
     assert list(marks.iterdir()) == []
     assert "PRIVATE_WORDS" not in json.dumps(api.requests)
     assert "UNCHANGED_FILE" in json.dumps(api.requests)
+    assert "spawn_agent" not in json.dumps([request.get("tools") for request in api.requests])
     assert not [*machine.home.glob(".claude/projects/*/*.jsonl"), *machine.home.glob(".codex/sessions/**/*.jsonl")]
 
 
