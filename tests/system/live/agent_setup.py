@@ -101,10 +101,10 @@ def codex(machine, url, trusted):
     return {}
 
 
-def _choose_unlisted_codex_model(machine, api):
-    """Only such a model has `WAITING_QUESTION`, by default just in plan mode."""
+def _allow_waiting_questions(machine, api):
+    """By default, Codex can use `WAITING_QUESTION` only in plan mode."""
     api.calls["ask me"] = ToolCall(WAITING_QUESTION, {"questions": [{"id": "colour", **COLOURS}]})
-    settings = 'model = "stand-in"\nfeatures.default_mode_request_user_input = true\n'
+    settings = "features.default_mode_request_user_input = true\n"
     machine.write(".codex/config.toml", settings + (machine.home / ".codex/config.toml").read_text())
 
 
@@ -150,8 +150,8 @@ def set_up(machine, monkeypatch, request):
             api = stack.enter_context(FakeModelApi(2.0, CALLS[agent]))
             for name, value in globals()[agent](machine, api.url, trusted).items():
                 monkeypatch.setenv(name, value)
-            if agent == "codex" and request.node.get_closest_marker("unlisted_model"):
-                _choose_unlisted_codex_model(machine, api)
+            if agent == "codex" and request.node.get_closest_marker("waiting_questions"):
+                _allow_waiting_questions(machine, api)
             if hooks:
                 machine.run("hooks", "install", "--agent", agent, "--sandbox")
             return api

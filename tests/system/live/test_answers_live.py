@@ -78,7 +78,7 @@ def test_agent_follows_each_kind_of_answer_to_a_permission_request(machine, sess
 
 @both
 @everywhere
-@pytest.mark.unlisted_model
+@pytest.mark.waiting_questions
 def test_agent_gets_each_answer_to_questions(machine, session, agent, place):
     one = session(agent, place)
     if agent == "claude":

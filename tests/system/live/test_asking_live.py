@@ -96,7 +96,7 @@ def test_tap_is_typed_if_the_permission_has_no_answer_hook(machine, phone, set_u
 
 
 @both
-@pytest.mark.unlisted_model
+@pytest.mark.waiting_questions
 def test_dialog_question_is_answered_once_even_if_gone_changed_repeated_or_restarted(
     machine, phone, session, open_dashboard, agent
 ):
@@ -196,7 +196,7 @@ def test_codex_outside_its_sandbox_answers_only_what_it_was_asked(machine, phone
 
 
 @pytest.mark.parametrize("answers", ["on", "off"])
-@pytest.mark.parametrize("kind", ["command", pytest.param("question", marks=pytest.mark.unlisted_model)])
+@pytest.mark.parametrize("kind", ["command", pytest.param("question", marks=pytest.mark.waiting_questions)])
 def test_codex_dialog_is_not_pushed_again_after_a_daemon_restart(machine, phone, session, answers, kind):
     machine.run("notify", "answers", answers)
     one = session("codex")

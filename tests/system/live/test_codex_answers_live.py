@@ -14,7 +14,7 @@ import pytest
 from tests.answers.questions.conftest import read_event_log
 from tests.support.polling import until
 from tests.system.live.agent_setup import COLOURS, WAITING_QUESTION, add_file_in_codex
-from tests.system.live.fake_api import ToolCall
+from tests.system.live.fake_api import ToolCall, codex_script
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1200)]
 everywhere = pytest.mark.parametrize("place", ["terminal", "row"])
@@ -161,12 +161,26 @@ def test_commands_and_edits_do_what_the_same_digit_does_in_codex(machine, codex)
     assert (project / ".git/kept").read_text() == "precious\n"
 
 
+@everywhere
+def test_each_request_of_one_script_gets_its_own_answer(machine, codex):
+    commands = json.dumps([command(f"touch {name}").arguments for name in ("allowed", "refused")])
+    both_at_once = f"await Promise.allSettled({commands}.map(command => tools.exec_command(command)));"
+    codex.prompt("all three", codex_script(both_at_once, add_file_in_codex(".git/edited", "new")))
+    digits = {"touch allowed": 1, "touch refused": 0, "edited": 1}
+    while digits:
+        need = codex.request()
+        (subject,) = (subject for subject in digits if subject in need["title"])
+        codex.answer(need, digits.pop(subject), here=True)
+    codex.rests()
+    assert [(machine.project / name).exists() for name in ("allowed", "refused", ".git/edited")] == [True, False, True]
+
+
 def heard(codex, pattern):
     return lambda _: " ".join(re.findall(pattern, codex.tool_output()))
 
 
 @everywhere
-@pytest.mark.unlisted_model
+@pytest.mark.waiting_questions
 def test_waiting_question_does_what_the_same_digit_does_in_codex(codex):
     question = ToolCall(WAITING_QUESTION, {"questions": [{"id": "colour", **COLOURS}]})
     labels = ["Red", "Blue", "None of the above"]

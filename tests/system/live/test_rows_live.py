@@ -163,7 +163,7 @@ def test_interrupted_refused_or_declined_turn_is_idle(machine, ready, agent):
 
 
 @both
-@pytest.mark.unlisted_model
+@pytest.mark.waiting_questions
 def test_question_can_be_dismissed_or_answered_from_the_list(ready, agent):
     row = ready(agent)
     row.submit_prompt("please ask me")

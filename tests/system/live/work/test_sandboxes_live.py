@@ -17,7 +17,8 @@ from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import Night, git
 from tests.support.polling import until
 from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON, require_program
-from tests.system.live.fake_api import ToolCall
+from tests.system.live.agent_setup import add_file_in_codex
+from tests.system.live.fake_api import ToolCall, codex_script
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
 
@@ -102,6 +103,9 @@ def prepare(machine, subscribe):
             "send a file": run_in(agent, f"{program} send @operator --file job", outside=agent == "codex"),
             "say so": run_in(agent, f"{program} status done 'said by {agent}'", outside=agent == "codex"),
         }
+    # One script makes both requests. A refusal throws, so the first is caught.
+    edit = add_file_in_codex(machine.home / "escaped", "x")
+    apis["codex"].calls["leave it"] = codex_script("try {", edit, "} catch {}", apis["codex"].calls["leave it"])
     return night, apis
 
 
