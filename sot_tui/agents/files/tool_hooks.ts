@@ -12,6 +12,7 @@ const HOOKS = {
   PostToolUseFailure: { matcher: "", names: ["tool-failed"] },
 };
 const MAY_USE_MAIL = /sot[-_]tui|comm-/;
+const UNCHECKED = "sot-tui could not check this command, and a subagent uses no mail. Report to the parent.";
 
 export const calls = new Set(); // the Bash calls under way, as promises of their results
 const agentIds = new Map(); // by tool call, because PreToolUse does not say whether a sub-agent is calling
@@ -131,7 +132,16 @@ async function beforeCommand($, event, next) {
 
 function refuseUncheckedCommand($, event, next) {
   const isUnchecked = !next.called && agentIds.get(event.tool_use_id) && MAY_USE_MAIL.test(event.command);
-  return isUnchecked ? { deny: "sot-tui could not check this command, and a subagent uses no mail. Report to the parent." } : next(event);
+  return isUnchecked ? { deny: UNCHECKED } : next(event);
+}
+
+// Monitor runs a command too, but the hook in the settings matches only Bash.
+async function beforeMonitor($, event, next) {
+  const { tool, command, agentId } = event;
+  if (!agentId || !MAY_USE_MAIL.test(command)) return next(event);
+  const input = { hook_event_name: "PreToolUse", tool_name: tool, tool_input: { command }, agent_id: agentId };
+  const output = await getHookOutput($, input).catch(() => ({ permissionDecision: "deny", permissionDecisionReason: UNCHECKED }));
+  return output.permissionDecision === "deny" ? { deny: output.permissionDecisionReason } : next(event);
 }
 
 async function afterTool($, event, next) {
@@ -162,6 +172,7 @@ export function registerToolHooks(on) {
     }
   });
 
+  on("tool.call", { tool: "Monitor" }, beforeMonitor);
   on("classic.PreToolUse", { tool: "Bash" }, beforeCommand).catch(refuseUncheckedCommand);
   on("classic.PostToolUse", afterTool);
   on("classic.PostToolUseFailure", afterTool);

@@ -101,6 +101,15 @@ def test_guard_still_refuses_if_the_server_is_killed_or_a_queued_command_forks(m
     session.wait_for_result(REFUSAL)
 
 
+def test_subagent_cannot_read_mail_with_a_monitor(machine, set_up):
+    api = set_up("claude")
+    session = LoggedSession(machine, api, "row")
+    watch = {"command": "sot-tui poll", "description": "Watch the mail", "timeout_ms": 60_000}
+    api.script = [DELEGATE, ToolCall("Monitor", watch)]
+    session.terminal.submit_prompt("go on")
+    session.wait_for_result(REFUSAL)
+
+
 def test_failing_guard_program_refuses_a_subagent_only_mail(machine, set_up):
     link = machine.home / ".local/bin/sot-tui"
     link.parent.mkdir(parents=True)
