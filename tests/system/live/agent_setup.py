@@ -54,7 +54,10 @@ CALLS = {
         "ask me": ToolCall("ask_user", {"questions": [{**COLOURS, "type": "choice"}]}),
     },
     "copilot": {"make one": ToolCall("bash", _TOUCH)},
-    "opencode": {"make one": ToolCall("bash", _TOUCH), "ask me": ToolCall("question", {"questions": [COLOURS]})},
+    "opencode": {
+        "make one": ToolCall("shell", {"command": "touch one"}),
+        "ask me": ToolCall("question", {"questions": [COLOURS]}),
+    },
     "pi": {"make one": ToolCall("bash", {"command": "touch one"})},
     "qwen": {"make one": ToolCall("run_shell_command", _TOUCH)},
 }
@@ -109,7 +112,7 @@ def _allow_waiting_questions(machine, api):
 
 
 def gemini(machine, url, _trusted):
-    settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}, "model": {"name": "gemini-2.5-flash"}}
+    settings = {"security": {"auth": {"selectedType": "gemini-api-key"}}}
     quiet = {"privacy": {"usageStatisticsEnabled": False}, "general": {"enableAutoUpdate": False}}
     machine.write(".gemini/settings.json", settings | quiet)
     return {"GEMINI_API_KEY": KEY, "GOOGLE_GEMINI_BASE_URL": url}
@@ -117,27 +120,28 @@ def gemini(machine, url, _trusted):
 
 def copilot(_machine, url, _trusted):
     provider = {"COPILOT_PROVIDER_BASE_URL": url, "COPILOT_PROVIDER_TYPE": "anthropic", "COPILOT_PROVIDER_API_KEY": KEY}
-    return {"COPILOT_OFFLINE": "true", "COPILOT_MODEL": "claude-sonnet-4.5", **provider}
+    # GitHub chooses an account's default model. This is the first that `copilot help config` lists.
+    return {"COPILOT_OFFLINE": "true", "COPILOT_MODEL": "claude-sonnet-5.5", **provider}
 
 
 def opencode(_machine, url, _trusted):
     provider = {"anthropic": {"options": {"baseURL": f"{url}/v1", "apiKey": KEY}}}
-    settings = {"model": "anthropic/claude-sonnet-4-5", "permission": {"bash": "ask"}, "provider": provider}
+    # It chooses the provider's model itself. By default it would run every command without asking.
+    settings = {"enabled_providers": ["anthropic"], "permission": {"bash": "ask"}, "provider": provider}
     quiet = {"OPENCODE_DISABLE_MODELS_FETCH": "1", "OPENCODE_DISABLE_AUTOUPDATE": "1"}
     return {"OPENCODE_CONFIG_CONTENT": json.dumps(settings), **quiet}
 
 
 def pi(machine, url, _trusted):
-    provider = {"baseUrl": url, "api": "anthropic-messages", "apiKey": KEY, "models": [{"id": "m"}]}
-    machine.write(".pi/agent/models.json", {"providers": {"here": provider}})
-    machine.write(".pi/agent/settings.json", {"defaultProvider": "here", "defaultModel": "m"})
+    machine.write(".pi/agent/models.json", {"providers": {"anthropic": {"baseUrl": url, "apiKey": KEY}}})
     return {"PI_OFFLINE": "1"}
 
 
 def qwen(machine, url, _trusted):
     quiet = {"privacy": {"usageStatisticsEnabled": False}, "general": {"enableAutoUpdate": False}}
     machine.write(".qwen/settings.json", {"security": {"auth": {"selectedType": "anthropic"}}} | quiet)
-    return {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": KEY, "ANTHROPIC_MODEL": "stand-in"}
+    # This is its default with an API key. It gets the same tools as over OpenAI's protocol, which the stand-in lacks.
+    return {"ANTHROPIC_BASE_URL": url, "ANTHROPIC_API_KEY": KEY, "ANTHROPIC_MODEL": "qwen3.7-max"}
 
 
 @pytest.fixture

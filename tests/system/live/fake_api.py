@@ -105,7 +105,7 @@ class FakeModelApi:
                 request = json.loads(body) if body.startswith(b"{") else {}
                 kind = self.path.partition("?")[0].replace(":", "/").rpartition("/")[2]
                 if kind not in _CONVERSATION_KEYS:
-                    self._json({"input_tokens": 1})
+                    self._json(_GEMINI_ROUTING if b"complexity_score" in body else {"input_tokens": 1})
                     return
                 _move_tools_out_of_input(request)
                 request_times.append(time.monotonic())
@@ -191,6 +191,10 @@ class FakeModelApi:
 
 _CONVERSATION_KEYS = {"messages": "messages", "responses": "input", "streamGenerateContent": "contents"}
 """Maps the last segment of each API's path to the request key that holds the conversation."""
+
+_SCORE = json.dumps({"complexity_reasoning": "The stand-in says so.", "complexity_score": 90})
+_GEMINI_ROUTING = {"candidates": [{"content": {"role": "model", "parts": [{"text": _SCORE}]}, "finishReason": "STOP"}]}
+"""The rating of a prompt, by which Gemini CLI's default, Auto, chooses a model."""
 
 
 def _move_tools_out_of_input(request: dict[str, Any]) -> None:

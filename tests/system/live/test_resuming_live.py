@@ -20,7 +20,7 @@ AGENTS = {
     # The arguments, the command for a new conversation, and what shows that it is in plan mode.
     "claude": ("--model haiku --permission-mode acceptEdits", "/clear", "plan mode on"),
     "codex": ("-m other -s read-only", "/new", "Plan mode"),
-    "gemini": ("-m gemini-2.5-pro --approval-mode auto_edit", "/clear", "plan Shift+Tab"),
+    "gemini": ("-m pro --approval-mode auto_edit", "/clear", "plan Shift+Tab"),
     "copilot": ("--no-mouse --mode interactive", "/clear", "Plan"),
     "opencode": ("--auto", "/new", "Plan"),
     "pi": ("--thinking off", "/new", ""),

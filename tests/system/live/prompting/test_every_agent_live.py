@@ -40,9 +40,8 @@ class Day:
 
     def reply_with(self, prompt, command):
         usual = CALLS[self.agent]["make one"]
-        tool = "shell" if self.agent == "opencode" else usual.tool
         arguments = usual.arguments | {"cmd" if self.agent == "codex" else "command": command}
-        self.api.calls[prompt] = ToolCall(tool, arguments)
+        self.api.calls[prompt] = ToolCall(usual.tool, arguments)
 
     def prompt(self, text):
         self.machine.run("prompt", f"@{self.handle}", text)
