@@ -16,7 +16,11 @@ TABLE = AgentDefinition(
     folder_variable="COPILOT_HOME",
     conversation="session-state/{id}/events.jsonl",
     progress=(("working", "[13]"), ("idle", "0")),
-    headings=(("trust", r"\AConfirm folder trust"),),
+    headings=(
+        ("trust", r"\AConfirm folder trust"),
+        ("question", r"\ACopilot needs information"),
+        ("plan", r"\APlan Ready for Review"),
+    ),
     package="@github/copilot",
     options=AgentCliOptionKinds(
         lists="--allow-tool --deny-tool --available-tools --excluded-tools --secret-env-vars --allow-url --deny-url",

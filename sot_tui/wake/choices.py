@@ -41,7 +41,9 @@ _TRUNCATED = re.compile(r"[↑↓] \d+ more\b|\[… \d+ lines?\]|\.\.\. (?:\w+ )
 
 _NAMED_KEY = re.compile(r"(enter|esc|shift\+tab) to (.+)", re.IGNORECASE)
 """A hint that names a key and its effect, such as `Esc to cancel`."""
-_TAKES_TEXT = re.compile(r"Type (?:something|your own)|Tell \w+ what|None of the above +Optionally")
+_TAKES_TEXT = re.compile(
+    r"Type (?:something|your own)|Tell \w+ what|None of the above +Optionally|Other \(type your|Suggest changes$"
+)
 """An option that takes typed text, such as `Type something`."""
 _MORE_THAN_NO = re.compile(r"\(esc\b|always|again|future|\bblock|\btell\b", re.IGNORECASE)
 """Matches a No that is remembered, opens a text field, or has Esc as its shortcut."""
@@ -52,6 +54,8 @@ _MARK = re.compile(r"^( *)[❯›●] ")
 _PLAIN_MARK = re.compile(r"^> (?=[1-9]\. )")
 """The selected option on Codex's first screens."""
 _INDENTED_MARK = " +[›●]"
+_BELOW_TOOL_CALL = re.compile(rf"{_INDENTED_MARK}| +↑/↓: Navigate")
+"""The selected option or the key hints of a menu that is indented under its tool call (Qwen Code)."""
 _ESC_CONFIRMS = re.compile(r"\besc (?:to )?confirm")
 _CHANGES_NOTHING = re.compile(r"(?i)\b(?:existing|current|keep|skip|not now|no)\b")
 _MAX_OPTIONS = 9
@@ -190,7 +194,7 @@ def _find_unframed_menu(screen: ScreenSnapshot) -> dialog.DialogLines | None:
     if dialog.has_input_box(lines, screen.columns) or not has_selection:
         return None
     top = max((row + 1 for row in range(first) if re.fullmatch("─{3,}", lines[row])), default=0)
-    if any(re.match(_INDENTED_MARK, line) for line in lines[first:]):
+    if any(map(_BELOW_TOOL_CALL.match, lines[first:])):
         top = max(top, _find_start_of_entry(lines[:first]))
     # Without a rule above it, a menu that fills the screen may have lost its beginning.
     return dialog.DialogLines(

@@ -153,6 +153,8 @@ _CODEX_BEGINS = re.compile(
 """The first line of a Codex dialog, such as `Would you like to run the following command?` or `Question 1/2`."""
 _EXPAND_HINT = re.compile(r" *Press Ctrl\+O to ")
 """Matches the line that Gemini CLI draws below a dialog when it has hidden some lines."""
+_FORM_KEYS = re.compile(r"↑/↓ select .*ctrl\+d decline")
+"""The key hints of Copilot CLI's form, while its current field is a choice."""
 _BAR_ENDS = re.compile(r"enter (?:confirm|submit|toggle)|ctrl\+f |esc dismiss")
 """The key hint that ends a dialog with a bar at its side, such as `enter confirm`."""
 _BAR_LINES = 15
@@ -180,6 +182,7 @@ def find_dialog_frame(lines: Sequence[str], columns: int) -> DialogLines | None:
         return None
     return (
         _find_dialog_in_box(lines)
+        or _find_form_between_rules(lines, columns)
         or _find_dialog_with_left_border(lines)
         or _find_dialog_below_transcript(lines)
         or _find_dialog_below_divider(lines, columns)
@@ -370,6 +373,21 @@ def _find_dialog_in_box(lines: Sequence[str]) -> DialogLines | None:
     if not any(match["mark"] for match in map(OPTION.match, inside) if match):
         return None
     return _build_numbered_dialog_frame(inside)._replace(partial=top == 0)
+
+
+def _find_form_between_rules(lines: Sequence[str], columns: int) -> DialogLines | None:
+    """Find a question with unnumbered options between two rules at the bottom of the screen (Copilot CLI)."""
+    if not is_horizontal_rule(lines[-1], columns) or not _FORM_KEYS.search(join_last_paragraph(lines[:-1])):
+        return None
+    top = max((row + 1 for row, line in enumerate(lines[:-1]) if is_horizontal_rule(line, columns)), default=0)
+    inside = tuple(lines[top:-1])
+    first = max((row for row, line in enumerate(inside) if _MARKED.match(line)), default=None)
+    if first is None:
+        return None
+    option_indent = " " * (inside[first].index("❯") + 2)
+    while first > 0 and inside[first - 1].startswith(option_indent):
+        first -= 1
+    return DialogLines(inside, first, has_menu=True, partial=top == 0)
 
 
 def _find_dialog_with_left_border(lines: Sequence[str]) -> DialogLines | None:

@@ -6,8 +6,9 @@ The lock does not record its process's start time, so it only counts while that 
 from __future__ import annotations
 
 from sot_tui.agents import copilot
-from sot_tui.agents.report import FILE, IDLE, StatusReport
-from sot_tui.agents.sessions.session import Session, get_nested_text, get_nested_value, parse_pid
+from sot_tui.agents.report import FILE, IDLE, WORKING, StatusReport
+from sot_tui.agents.sessions import copilot_background
+from sot_tui.agents.sessions.session import INTERRUPTED, Session, get_nested_text, get_nested_value, parse_pid
 from sot_tui.agents.transcripts import events
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.agents.transcripts.summaries.summary import (
@@ -59,6 +60,7 @@ def read_sessions(
                 yield session._replace(report=StatusReport(IDLE, "", FILE))
             else:
                 report = summary.to_status_report(hides_approvals=False)
+                report = report._replace(parts=copilot_background.list_background_tasks(summary))
                 yield summary.fill_session_from_summary(session._replace(report=report, transcript=log), 0.0)
 
 
@@ -76,12 +78,36 @@ def _parse_workspace_yaml(data: bytes) -> dict[str, str]:
 
 
 def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any]) -> ConversationSummary:
+    """Apply an event to the turn and to the background calls, which stay when a turn ends or the next one starts."""
+    kind = get_nested_text(record, "type")
     data = record.get("data")
     now = parse_record_timestamp(record)
-    # A sub-agent's events are skipped, except for its permission requests, which the user must answer.
-    if get_nested_value(data, "parentToolCallId") and get_nested_text(record, "type") != "permission.requested":
-        return summary
-    match get_nested_text(record, "type"):
+    background = {call.id: call for call in summary.calls if copilot_background.is_background_call(call)}
+    own = summary._replace(calls=tuple(call for call in summary.calls if call.id not in background))
+
+    ended = background.pop(copilot_background.find_ended_call_id(summary, record), None)
+    if ended and kind == "system.notification" and own.turn != WORKING:
+        own = own.with_turn_started(now)._replace(is_notified_turn=True)
+    if started := copilot_background.find_started_call(summary, record, now):
+        background.setdefault(started.id, started)
+
+    is_from_subagent = record.get("agentId") or get_nested_value(data, "parentToolCallId")
+    if not is_from_subagent or _is_refusal_that_stops(kind, data):
+        own = _apply_own_event(own, kind, data, now)
+    elif kind == "permission.requested":
+        request = _build_permission_call(copilot_background.REQUEST + get_nested_text(data, "requestId"), data, now)
+        background[request.id] = request
+
+    has_stopped = own.turn != summary.turn and own.turn in {"", INTERRUPTED}
+    return own if has_stopped else own._replace(calls=(*background.values(), *own.calls))
+
+
+def _is_refusal_that_stops(kind: str, data: object) -> bool:
+    return kind == "permission.completed" and get_nested_value(data, "result", "interrupt") is True
+
+
+def _apply_own_event(summary: ConversationSummary, kind: str, data: object, now: float) -> ConversationSummary:
+    match kind:
         case "session.start" | "session.resume":
             return summary._replace(turn="", since=now, calls=())
         case "user.message":
@@ -97,11 +123,11 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         case "abort":
             return summary.with_turn_interrupted(now)
         # No `abort` follows a hook's refusal.
-        case "permission.completed" if get_nested_value(data, "result", "interrupt") is True:
+        case _ if _is_refusal_that_stops(kind, data):
             return summary.with_turn_interrupted(now)
         case "session.error":
             return summary.with_turn_failed(get_nested_text(data, "message"), now)
-        case kind:
+        case _:
             return _apply_tool_event(summary, kind, data, now)
 
 
@@ -110,11 +136,10 @@ def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now
     if kind in {"permission.completed", "tool.execution_complete"}:
         return summary.with_tool_result(call_id, now)
     if kind == "permission.requested":
-        request = get_nested_value(data, "permissionRequest")
-        subject = wording.to_one_line(
-            get_nested_text(request, "fullCommandText") or get_nested_text(request, "intention") or "a tool"
-        )
-        call = PendingToolCall(call_id, activity="", subject=subject, since=now, needs_approval=True)
+        return summary.with_pending_tool_call(_build_permission_call(call_id, data, now))
+    if kind == "tool.execution_start" and get_nested_text(data, "toolName") == "exit_plan_mode":
+        # The request to approve a plan is not logged, but this call lasts until it is answered.
+        call = PendingToolCall(call_id, activity="", subject="the plan", since=now, needs_approval=True)
         return summary.with_pending_tool_call(call)
     if kind == "tool.execution_start" and get_nested_text(data, "toolName") == "ask_user":
         question = (
@@ -131,4 +156,10 @@ def _apply_tool_event(summary: ConversationSummary, kind: str, data: object, now
     return summary
 
 
-FORMAT = TranscriptSummaryRules(_add_record_to_summary, rb'\{"type": ?"(?:system\.|session\.usage)')
+def _build_permission_call(call_id: str, data: object, now: float) -> PendingToolCall:
+    request = get_nested_value(data, "permissionRequest")
+    subject = get_nested_text(request, "fullCommandText") or get_nested_text(request, "intention") or "a tool"
+    return PendingToolCall(call_id, activity="", subject=wording.to_one_line(subject), since=now, needs_approval=True)
+
+
+FORMAT = TranscriptSummaryRules(_add_record_to_summary, rb'\{"type": ?"(?:system\.message|session\.usage)')

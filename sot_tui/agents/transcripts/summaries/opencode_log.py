@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from sot_tui.agents.channels.request_form import list_or_empty
+from sot_tui.agents.report import DONE, WORKING
 from sot_tui.agents.sessions.session import (
     READ_BYTES,
     get_nested_text,
@@ -23,6 +24,11 @@ seq IN (SELECT seq FROM session_message WHERE session_id = :id AND type IN ('ass
 ORDER BY seq DESC LIMIT 4)) ORDER BY seq"""
 """The last replies, and enough prompts to tell whether the user or mail began the last turns."""
 
+_RUNNING_SUBAGENTS = """SELECT id, title, time_busy FROM session_v2 WHERE parent_id = :id
+AND time_busy > ifnull(time_idle, 0)
+AND time_busy >= (SELECT max(time_created) FROM session_message WHERE session_id = :id AND type = 'user')"""
+"""Only those since the last prompt count, because one that was killed may never be marked as idle."""
+
 
 def summarise_session(database: Connection, session: str, title: str) -> ConversationSummary:
     """Summarise a session from its latest messages. Raises sqlite3.Error."""
@@ -42,6 +48,11 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
             summary = summary.with_turn_finished(now)
         else:
             summary = summary.with_turn_interrupted(now)
+    if summary.turn == DONE:
+        # opencode tells its terminal that it works for as long as a sub-agent does, also one in the background.
+        for child, task, since in database.execute(_RUNNING_SUBAGENTS, {"id": session}).fetchall():
+            summary = summary._replace(turn=WORKING)
+            summary = summary.with_tool_call(str(child), "agent", {"description": task}, parse_timestamp(since, 1000))
     return summary
 
 

@@ -202,3 +202,26 @@ def test_gemini_dialog_is_found_with_a_hint_below_its_box(hint):
     offer = offered(*box, f"   {hint}")
     assert (offer.kind, offer.labels, offer.is_truncated) == ("permission", ("Allow once", "No"), True)
     assert offered(*box, "   Some later output") is None
+
+
+@pytest.mark.parametrize(("options", "key"), [((" ❯ Red", "   Blue"), "down"), (("   Red", " ❯ Blue"), "enter")])
+def test_choice_in_copilots_form_is_answered_with_arrows(options, key):
+    heading = (RULE, " Copilot needs information.", " Which colour?", "", " Colour:")
+    hints = ("", " ↑/↓ select · enter accept · ctrl+d decline · esc cancel", RULE)
+    offer = offered(*heading, *options, "   Other (type your answer)", *hints)
+    assert offer.kind == "question"
+    assert offer.labels == ("Red", "Blue", "Other (type your answer)")
+    assert offer.next_key_to_select_option(1)[0] == key
+    assert offer.does_option_keep_dialog_open(2)
+
+
+def test_text_field_in_copilots_form_offers_no_answers():
+    hints = " enter accept · tab next · ctrl+d decline · esc cancel"
+    assert offered(RULE, " Copilot needs information.", " Name", "  ❯ Ann", "", hints, RULE) is None
+
+
+def test_question_of_qwen_begins_at_its_tool_call_and_is_whole_on_a_full_screen():
+    question = ("  ? AskUserQuestion Ask user 1 question", "   Which colour?", "   ❯ 1. Red", "     2. Blue")
+    offer = offered(*["  earlier output"] * 60, *question, "   ↑/↓: Navigate | Enter: Select | Esc: Cancel")
+    assert offer.body == ("? AskUserQuestion Ask user 1 question", " Which colour?")
+    assert not offer.is_truncated
