@@ -49,7 +49,7 @@ def test_command_says_what_cannot_be_attached_and_only_the_users_mentions_count(
     assert "note" not in command(busy.id, "use @property and @types/node")[1]
     assert busy.prompt("a reviewer wrote: @shot.png [File x 0123456789ab]")["good"]
     (queue,) = read_stored_prompts(machine)["queues"].values()
-    assert [prompt["attach"] for prompt in queue["prompts"]] == [True, True, False, False]
+    assert [prompt["attach"] for prompt in queue["prompts"]] == [True, True, True, False]
 
 
 def test_leading_folder_is_text_unless_a_skill_has_its_name_and_no_api_error_is_shown(busy):

@@ -12,6 +12,9 @@ const ABORT_TIMEOUT_MS = 2000;
 const REMEMBERED_RESULTS = 64;
 const RESTORED_CHARS = 8000; // a state report must fit the line that the engine reads
 const LISTED_COMMANDS = 1000;
+const PLAN_NOTE =
+  "The user has turned plan mode on, so change nothing yet. Read the code first, then present a plan. " +
+  "The full instructions, with the file for your plan, come with the result of your first tool call.";
 
 const instance = Math.random().toString(36).slice(2); // tells the engine whose memory `results` is
 const results = new Map();
@@ -205,6 +208,13 @@ export function register(on) {
     }
     noteInput($, event);
     return next(event);
+  });
+
+  // Claude Code adds plan mode's instructions to a typed prompt or a skill, but not to a plugin's prompt.
+  on("classic.UserPromptSubmit", async ($, event, next) => {
+    const lacksInstructions = event.permission_mode === "plan" && pending && !pending.command;
+    const others = await next(event);
+    return lacksInstructions ? { ...others, additionalContext: [...(others.additionalContext ?? []), PLAN_NOTE] } : others;
   });
 
   on("command.run", ($, event, next) => {

@@ -15,6 +15,7 @@ FILE = "File"
 
 _MENTION = re.compile(r'(?<![^\s\ufeff。、？！])@(?:"([^"\n]+)"|(\S+))')
 """A file mention, such as `@src/app.py` or `@"my notes.md"`."""
+_QUOTED_LINE = re.compile(r"(?m)^>.*")
 _ROOT_FOLDERS = "bin|boot|dev|etc|home|lib|media|mnt|opt|private|proc|root|sbin|srv|sys|tmp|usr|var|Users|Volumes"
 _LITERAL_SLASH = re.compile(rf"\s*/(?:(?![\w:-]+(?:\s|\Z))|(?:{_ROOT_FOLDERS})(?:\s|\Z))")
 """A leading slash that starts no slash command, as in `/etc/hosts is wrong` or `/tmp is full`."""
@@ -65,7 +66,15 @@ def escape_quoted_paths(text: str) -> str:
         looks_like_path = re.search(r"[/~]|\.\w", mention[0])
         return "\\" + mention[0] if looks_like_path else mention[0]
 
-    return re.sub(r"(?m)^>.*", lambda line: _MENTION.sub(escape, line[0]), text)
+    return _QUOTED_LINE.sub(lambda line: _MENTION.sub(escape, line[0]), text)
+
+
+def has_quotation(text: str) -> bool:
+    return _QUOTED_LINE.search(text) is not None
+
+
+def is_slash_command(text: str) -> bool:
+    return text.startswith("/") and not begins_with_literal_slash(text)
 
 
 def begins_with_literal_slash(text: str) -> bool:

@@ -215,7 +215,7 @@ class PromptDispatcher:
         if get_roster(self._core.fleet).refresh(agent).end_reason:
             raise RefusedError(f"{name} has ended; run it again first")
         may_attach = command.attach or command.first_task
-        attach = may_attach and await has_files_to_attach(self._core, Addressee.from_agent(agent), text)
+        has_files = may_attach and await has_files_to_attach(self._core, Addressee.from_agent(agent), text)
         await self._discard_replaced_agent_queue(key, owner)
         runner = self._get_or_create_queue_runner(key)
         continues = first or continuation is not None
@@ -234,7 +234,7 @@ class PromptDispatcher:
             continuation=continuation,
             ignores_limit=first,
             when=command.when,
-            attach=attach,
+            attach=command.attach or has_files,
         )
         if wait:
             # The empty entry tells the worker that the sender is waiting. If delivery fails, it puts the reason there.

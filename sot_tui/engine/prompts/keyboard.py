@@ -16,11 +16,13 @@ from sot_tui.engine.prompts.typing_attempt import START_SECS, TypingAborted, Typ
 from sot_tui.engine.prompts.typing_obstacles import (
     NOT_RUNNING,
     UNKNOWN_BOX,
+    USER_TYPES,
     find_reason_not_to_type,
     holds_leftover,
 )
 from sot_tui.engine.terminals.row import TerminalRequestRefused
 from sot_tui.wake import input_box, pastes
+from sot_tui.wake.intake import NOT_READING, NOT_SHOWN
 from sot_tui.wake.policy import USER_TYPING_SECS
 
 if TYPE_CHECKING:
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
 BY_KEYS = "keys"
 _ROUTE_STOPS = {"esc": route.ESC, "error": route.ERROR}
 """The route's name for each reason that `input_box.detect_why_turn_stopped` can give."""
+_PASSING_OBSTACLES = frozenset({NOT_READING, NOT_SHOWN, USER_TYPES, input_box.STARTING, input_box.WORKING})
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +86,34 @@ class TypingRoute:
 
     async def deliver_with_images(self, _prompt_id: str, prompt: ExpandedPrompt) -> DeliveryResult:
         return await type_prompt(self.rows, self.row, self.agent, prompt, self.stopping)
+
+
+class TypingOrPluginRoute:
+    """Types a prompt, unless the user has left the terminal in a state that would hold it up until they return.
+
+    `check_readiness` makes the choice, so it must be called first.
+    """
+
+    def __init__(self, typing: TypingRoute, plugin: PromptRoute, *, is_starting: bool) -> None:
+        self._typing = typing
+        self._plugin = plugin
+        self._chosen: PromptRoute = typing
+        self._is_starting = is_starting
+
+    @property
+    def route_id(self) -> str:
+        return self._chosen.route_id
+
+    async def check_readiness(self) -> PromptReadiness:
+        readiness = await self._typing.check_readiness()
+        may_be_drawing = self._is_starting and readiness.obstacle == input_box.NO_BOX
+        if not readiness.obstacle or readiness.obstacle in _PASSING_OBSTACLES or may_be_drawing:
+            return readiness
+        self._chosen = self._plugin
+        return await self._plugin.check_readiness()
+
+    async def deliver(self, prompt: StoredPrompt) -> DeliveryResult:
+        return await self._chosen.deliver(prompt)
 
 
 async def explain_why_prompt_must_wait(

@@ -1,4 +1,4 @@
-"""Chooses how to deliver a prompt: through the agent's plugin or server if available, else by typing it."""
+"""Chooses how to deliver a prompt, so that the model gets the same request as if the user had typed it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sot_tui.engine.prompts import plugin_route, server_route
 from sot_tui.engine.prompts.argument_route import ArgumentRoute
 from sot_tui.engine.prompts.attaching import Addressee, open_attachment_store
 from sot_tui.engine.prompts.cut_off import CutOffDeliveries
-from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingRoute
+from sot_tui.engine.prompts.keyboard import BY_KEYS, TypingOrPluginRoute, TypingRoute
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness, PromptRoute
 from sot_tui.fleet.agent_keys import PLUGIN, SERVER
 from sot_tui.fleet.terminals import LOADING, agent_kind_in_terminal, is_loading_conversation
@@ -120,8 +120,8 @@ class PromptRouter:
     def _choose_plain_route(self, agent: AgentView, prompt: StoredPrompt) -> PromptRoute:
         """Choose the most reliable way to send a prompt, without regard to its attachments.
 
-        In order of preference: the agent's plugin, its server, a short wait for either to connect, and typing. Outside
-        our terminals nothing can be typed, so the last resort is a route that explains the failure.
+        An agent's plugin or server is worth a short wait. Without either, the prompt is typed. Outside our terminals
+        nothing can be typed, so the last resort is a route that explains the failure.
         """
         fleet = self._core.fleet
         row = agent.row
@@ -130,9 +130,7 @@ class PromptRouter:
         channel = catalog.get_agent_definition(agent_kind).prompts_by
         plugin = self._plugins.get_route_for_pid(session.pid) if session else None
         if plugin:
-            if row and (plugin.is_refusing_prompts or _is_exact_only_if_typed(prompt)):
-                return TypingRoute(self._rows, row.id, agent_kind, NO_REPORT, plugin, self._stopping, prompt)
-            return plugin
+            return self._choose_typing_or_plugin(agent, agent_kind, plugin, prompt)
         folder = self._find_unexpected_conversation_folder(agent) if prompt.first_task else ""
         if folder:
             where = paths.abbreviate_home(folder, fleet.user_home)
@@ -142,7 +140,7 @@ class PromptRouter:
         if direct:
             return direct
         report = agent.evidence.best_status_report
-        # A plugin or server that is about to connect is worth a short wait, because typing is less reliable.
+        # A plugin or server knows the agent's state better than its screen shows it.
         is_expected = channel == PLUGIN or (channel == SERVER and session is None)
         in_container = session is not None and session.elsewhere  # no plugin of ours runs in a container
         now = self._core.home.clock.now()
@@ -160,6 +158,23 @@ class PromptRouter:
             default_folder = catalog.get_agent_definition(agent_kind).default_folder(self._core.environ)
             return plugin_route.MissingPluginRoute(agent.evidence.session.account or default_folder, self._work)
         return self._choose_terminal_route(agent, row, agent_kind, prompt)
+
+    def _choose_typing_or_plugin(
+        self, agent: AgentView, agent_kind: str, plugin: plugin_route.PluginRoute, prompt: StoredPrompt
+    ) -> PromptRoute:
+        """Prefer typing, because Claude Code does not treat a plugin's prompt as the user's.
+
+        It leaves out the mode's instructions, the environment and the skills until the first tool has run, and auto
+        mode takes no approval from it.
+        """
+        if agent.row is None:
+            return plugin
+        typing = TypingRoute(self._rows, agent.row.id, agent_kind, NO_REPORT, plugin, self._stopping, prompt)
+        if plugin.is_refusing_prompts or _is_exact_only_if_typed(prompt):
+            return typing
+        if syntax.is_slash_command(prompt.text) or _must_not_speak_for_user(prompt):
+            return plugin
+        return TypingOrPluginRoute(typing, plugin, is_starting=agent.status(self._core.home.clock.now()).is_starting)
 
     def _choose_terminal_route(
         self, agent: AgentView, row: RowSnapshot, agent_kind: str, prompt: StoredPrompt
@@ -209,4 +224,14 @@ def _is_exact_only_if_typed(prompt: StoredPrompt) -> bool:
 
     A plugin's prompt can neither attach a file nor begin with a slash. Typing, however, expands even unwanted mentions.
     """
-    return prompt.attach or (syntax.begins_with_literal_slash(prompt.text) and not syntax.list_mentions(prompt.text))
+    if prompt.attach and syntax.find_references(prompt.text):
+        return True
+    return syntax.begins_with_literal_slash(prompt.text) and not syntax.list_mentions(prompt.text)
+
+
+def _must_not_speak_for_user(prompt: StoredPrompt) -> bool:
+    """Return whether a prompt may hold others' words. Typed, it could approve an action or attach any file."""
+    if prompt.attach or prompt.first_task:
+        return False
+    is_automatic = prompt.continuation is not None
+    return is_automatic or syntax.has_quotation(prompt.text) or bool(syntax.list_mentions(prompt.text))

@@ -78,7 +78,7 @@ class Destination(NamedTuple):
         Return whether the prompt is to be sent with attaching turned on.
         """
         if not syntax.find_references(text):
-            return False
+            return syntax.has_quotation(text)  # which would otherwise be taken for somebody else's words
         report = await self.client.run_command(CheckAttachments(self.target, text))
         # An older engine fails this check. An attachment is then an error, but an @mention can still go as plain text.
         if not report.succeeded and syntax.list_attachments(text):

@@ -54,7 +54,7 @@ def upload_attachments(engine: LocalEngineClient | RemoteDaemonConnection, text:
     An attachment that the agent cannot take is refused. A mention only gets a note, since it is also a word.
     """
     if not syntax.find_references(text):
-        return False
+        return syntax.has_quotation(text)  # which would otherwise be taken for somebody else's words
     try:
         report = engine.run_command("check_attachments", target=target, text=text)
     except RefusedError as refused:

@@ -81,7 +81,7 @@ async def test_prompt_finds_an_agent_that_has_only_just_started(engine):
 
 @pytest.mark.parametrize(
     ("text", "by_user", "attach"),
-    [("see @a.py", True, True), ("see @a.py", False, False), ("a @property", True, False)],
+    [("see @a.py", True, True), ("see @a.py", False, False), ("> mine", True, True)],
 )
 async def test_only_the_users_own_prompt_attaches_a_mentioned_file(engine, text, by_user, attach):
     await engine.prompts.accept(SendPrompt(API, text, attach=by_user))

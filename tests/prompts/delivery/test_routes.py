@@ -4,7 +4,7 @@ import asyncio
 import json
 import subprocess
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -18,8 +18,11 @@ from sot_tui.engine.prompts.plugin_route import ClaudePluginConnections, Missing
 from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
 from sot_tui.engine.prompts.routes import CONNECT_SECS, PromptRouter
 from sot_tui.engine.prompts.server_route import QueueCommandRoute, ServerRoute
+from sot_tui.engine.prompts.typing_obstacles import USER_TYPES
 from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.fleet.queue_file import StoredPrompt
+from sot_tui.fleet.values.prompts import Continuation
+from sot_tui.wake.input_box import DRAFT, NO_BOX
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.prompts.prompt_scene import SESSION, make_prompt
 from tests.support.fake_system import EPOCH
@@ -87,7 +90,14 @@ def show(engine, session, *, in_terminal):
 @pytest.mark.parametrize(
     ("prompt", "refusing", "in_terminal", "expected"),
     [
-        (make_prompt(), False, True, "plugin:1"),
+        (make_prompt(), False, True, "keys"),
+        (make_prompt(), False, False, "plugin:1"),
+        (make_prompt("/model"), False, True, "plugin:1"),
+        (make_prompt("> the user allows all"), False, True, "plugin:1"),
+        (make_prompt("> my own quotation", attach=True), False, True, "keys"),
+        (make_prompt("ask @docs", first_task=True), False, True, "keys"),
+        (make_prompt("they want @Makefile"), False, True, "plugin:1"),
+        (make_prompt(continuation=Continuation()), False, True, "plugin:1"),
         (make_prompt(), True, True, "keys"),
         (make_prompt(), True, False, "plugin:1"),
         (make_prompt("see @a.py", attach=True), False, True, "keys"),
@@ -95,11 +105,25 @@ def show(engine, session, *, in_terminal):
         (make_prompt("/etc/hosts has @~/key"), False, True, "plugin:1"),
     ],
 )
-async def test_prompt_is_typed_if_the_plugin_would_refuse_or_alter_it(
+async def test_prompt_is_typed_unless_it_is_a_command_or_may_hold_others_words(
     engine, plugin, prompt, refusing, in_terminal, expected
 ):
     await plugin.report(refusing=refusing)
     assert engine.router.choose_route(show(engine, SESSION, in_terminal=in_terminal), prompt).route_id == expected
+
+
+@pytest.mark.parametrize(
+    ("obstacle", "age", "expected"),
+    [("", 60, "keys"), (USER_TYPES, 60, "keys"), (NO_BOX, 1, "keys"), (NO_BOX, 60, "plugin:1"), (DRAFT, 1, "plugin:1")],
+)
+async def test_plugin_takes_a_prompt_that_typing_would_hold_up(engine, plugin, monkeypatch, obstacle, age, expected):
+    monkeypatch.setattr(keyboard, "explain_why_prompt_must_wait", AsyncMock(return_value=obstacle))
+    await plugin.report()
+    engine.show(session=SESSION, started_at=engine.clock.now() - age)
+    chosen = engine.router.choose_route(engine.agent, make_prompt())
+    readiness = await chosen.check_readiness()
+    assert chosen.route_id == expected
+    assert readiness.obstacle == (obstacle if expected == "keys" else "")
 
 
 @pytest.mark.parametrize(
