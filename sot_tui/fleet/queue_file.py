@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from types import MappingProxyType
+
 from sot_tui.base import paths
 from sot_tui.base.json_file import JsonFile
 from sot_tui.base.json_values import decode_stored, encode_value, json_keys, none_as_zero
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet.planned.conditions import NOW, StartCondition
-from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -46,7 +48,7 @@ class StoredPrompt(NamedTuple):
     ignores_limit: bool = False
     """The user wants the prompt sent although the agent is at a usage limit."""
     attach: bool = False
-    """The user wrote the prompt, and it has attachments or mentions files."""
+    """The user wrote the prompt, including its attachments, mentions or quotations."""
     attempted_at: float | None = None
     """When `attempt` began. In the agent's log, only its time tells a prompt from an earlier one with the same text."""
 
@@ -111,6 +113,8 @@ class QueueFileContents(NamedTuple):
     queues: Mapping[str, StoredPromptQueue]
     delivered: tuple[str, ...] = ()
     """The ids of the latest delivered prompts, so that a repeated command is recognised."""
+    sent: Mapping[str, SentPrompt] = MappingProxyType({})
+    """By queue key."""
 
 
 def queue_file_path(environ: Mapping[str, str]) -> str:
@@ -128,8 +132,9 @@ def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileCont
 def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
     queues = {key: _encode_queue(queue) for key, queue in stored.queues.items()}
+    sent = {key: encode_value(prompt) for key, prompt in stored.sent.items()}
     JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).write(
-        {"queues": queues, "delivered": list(stored.delivered)}
+        {"queues": queues, "delivered": list(stored.delivered), "sent": sent}
     )
 
 
@@ -151,4 +156,5 @@ def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
         queue = decode_stored(StoredPromptQueue, stored.get("actual", stored))
         if stored["prompts"]:  # a queue without this key is damaged, not empty
             queues[key] = queue
-    return QueueFileContents(queues, tuple(map(str, fields["delivered"])))
+    sent = {key: decode_stored(SentPrompt, stored) for key, stored in fields.get("sent", {}).items()}
+    return QueueFileContents(queues, tuple(map(str, fields["delivered"])), sent)

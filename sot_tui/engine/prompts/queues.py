@@ -16,6 +16,7 @@ from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.planned.conditions import NOW, ConditionVerdict, StartCondition
 from sot_tui.fleet.queue_file import QueueFileContents, StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.values.prompts import SentPrompt
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -28,6 +29,10 @@ MAX_PROMPTS = 200
 MAX_CHARS = 2_000_000
 """For all queues together, because they share one file that is rewritten on each change."""
 REMEMBERED_IDS = 200
+TURN_START_SECS = 60.0
+"""How long a turn is expected after a prompt's delivery."""
+COMMAND_START_SECS = 5.0
+"""The same after a slash command, of which most begin no turn."""
 
 
 class PromptQueueStore:
@@ -103,15 +108,16 @@ class PromptQueueStore:
             self._publish_queues()
 
     async def update_queue(
-        self, key: str, change: Callable[[StoredPromptQueue], StoredPromptQueue], delivered: str = ""
+        self, key: str, change: Callable[[StoredPromptQueue], StoredPromptQueue], delivered: StoredPrompt | None = None
     ) -> None:
         """Apply `change`, which may raise RefusedError, to a queue and save the result. An empty queue is removed."""
         async with self._changing:
             changed = change(self.queues.get(key, StoredPromptQueue()))
             due_first = tuple(sorted(changed.prompts, key=lambda prompt: bool(prompt.when.kind)))
             queues = {**self.queues, key: changed._replace(prompts=due_first)}
-            ids = (*self._stored.delivered, delivered)[-REMEMBERED_IDS:] if delivered else self._stored.delivered
-            updated = QueueFileContents({name: queue for name, queue in queues.items() if queue.prompts}, ids)
+            updated = self._stored._replace(queues={name: queue for name, queue in queues.items() if queue.prompts})
+            if delivered:
+                updated = _with_delivery(updated, key, delivered, self._core.home.clock.now())
             if updated == self._stored:
                 return
             try:
@@ -265,8 +271,16 @@ class PromptQueueStore:
     def _publish_queues(self) -> None:
         self._notes = {key: note for key, note in self._notes.items() if key in self.queues}
         self._core.update_fleet(
-            queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.queues.items()}
+            queues={key: queue.to_prompt_queue(*self._notes.get(key, ())) for key, queue in self.queues.items()},
+            sent_prompts=self._stored.sent,
         )
+
+
+def _with_delivery(stored: QueueFileContents, key: str, prompt: StoredPrompt, now: float) -> QueueFileContents:
+    sent = {name: earlier for name, earlier in stored.sent.items() if earlier.is_current(now)}
+    secs = COMMAND_START_SECS if syntax.is_slash_command(prompt.text) else TURN_START_SECS
+    sent[key] = SentPrompt(prompt.attempted_at or prompt.queued_at, now + secs)
+    return stored._replace(delivered=(*stored.delivered, prompt.id)[-REMEMBERED_IDS:], sent=sent)
 
 
 def hold_after_interrupt(queue: StoredPromptQueue) -> StoredPromptQueue:

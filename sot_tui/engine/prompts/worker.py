@@ -370,7 +370,7 @@ class PromptQueueWorker:
         # An engine that stops now must still record the result, or the next one would have to find it out.
         await asyncio.shield(
             self._queues.update_queue(
-                self._key, apply_delivery_result, prompt.id if status is DeliveryStatus.DELIVERED else ""
+                self._key, apply_delivery_result, prompt if status is DeliveryStatus.DELIVERED else None
             )
         )
         if status is DeliveryStatus.DELIVERED:

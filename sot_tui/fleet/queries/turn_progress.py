@@ -5,13 +5,15 @@ from __future__ import annotations
 from sot_tui.base.clock import is_within
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.checks.current import get_current_check
 from sot_tui.fleet.checks.wording import describe_check, describe_check_in_full
 from sot_tui.fleet.evidence import SETTLE_SECS
 from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase
 from sot_tui.fleet.lifecycle.status import decide_agent_phase, get_task_status
 from sot_tui.fleet.status.display import build_display_status
-from sot_tui.fleet.turns.last_turn import is_between_turns
+from sot_tui.fleet.turns.last_turn import get_turn, is_between_turns
+from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
@@ -38,7 +40,7 @@ def check_whether_turn_has_ended(
 ) -> TurnWaitStatus:
     """Return an agent's status and, if `sot-tui wait` can stop, the outcome.
 
-    The agent is not done while unread mail is about to start a turn, or while prompts are queued for it.
+    The agent is not done while unread mail is about to start a turn, or while a prompt has yet to start one.
     """
     status = build_display_status(fleet, agent, now)
     evidence = agent.evidence
@@ -56,8 +58,7 @@ def check_whether_turn_has_ended(
         return TurnWaitStatus(words)
     is_wait_over = task is not None and status.state is State.WAITING and task.phase is not Phase.WORKING
     if is_wait_over or (is_between_turns(agent, now) and not (awaits_reply or turn_is_due)):
-        queue = agent.queue
-        return TurnWaitStatus(words, None if queue.prompts and not queue.pause_reason else "done", status.summary)
+        return _find_pending_prompt(fleet, agent, now) or TurnWaitStatus(words, "done", status.summary)
     if evidence.link.gone and not evidence.best_status_report.state:  # the dashboard still shows its last turn's result
         return TurnWaitStatus(words, "ended", "its session has ended")
     is_retried = status.state is State.ERROR and agent.will_continue(now)
@@ -65,6 +66,31 @@ def check_whether_turn_has_ended(
     is_about_to_work = turn_is_due and not has_dialog
     outcome = None if is_about_to_work or is_retried else _STOPPED.get(status.state)
     return TurnWaitStatus(words, outcome, status.summary)
+
+
+def _find_pending_prompt(fleet: Fleet, agent: AgentView, now: float) -> TurnWaitStatus | None:
+    """Return the status of an idle agent that a prompt is still on its way to, or None if there is none."""
+    # Without an answer from the engine, the agent is found only by its session, but its queue is its terminal's.
+    is_terminal_unknown = fleet.are_terminals_unknown and agent.is_local and bool(agent.workspace_id)
+    key = make_terminal_agent_id(agent.workspace_id) if is_terminal_unknown else agent.queue_key
+    queue = fleet.queues.get(key, NO_QUEUE)
+    if queue.pause_reason and queue.stuck_agent_key:
+        return TurnWaitStatus(queue.pause_reason, "blocked", queue.pause_reason)
+    if queue.prompts and not queue.pause_reason:
+        return TurnWaitStatus("a prompt is queued for it")
+    turn = get_turn(agent, now)
+    sent = fleet.sent_prompts.get(key)
+    if sent and sent.is_current(now) and turn.mark.stamp < sent.sent_at:
+        return TurnWaitStatus("it has yet to begin its turn")
+    if turn.has_finished or turn.mark.stamp:
+        return None
+    if is_terminal_unknown:
+        return TurnWaitStatus(UNKNOWN_PHASE)
+    # A first task may also come as mail, or not be queued yet. Without a session, a short turn can go unnoticed.
+    has_task = agent.row is not None and agent.row.is_agent and bool(agent.row.task_first_line)
+    if has_task and (agent.session or agent.status(now).is_starting):
+        return TurnWaitStatus("it has yet to begin its task")
+    return None
 
 
 def _is_answer_unread(agent: AgentView, now: float) -> bool:

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.comm.registry import Registry
-    from sot_tui.fleet.queue_file import StoredPromptQueue
+    from sot_tui.fleet.queue_file import QueueFileContents
 
 COUNT_WAIT_SECS = 0.2
 """How long counting waits for an inbox that is being written. The next scan retries."""
@@ -196,22 +196,21 @@ def _with_questions_to_user(home: CommHome, fleet: Fleet) -> Fleet:
     return fleet._replace(mail={fleet.operator: summary})
 
 
-def _read_prompt_queues(home: CommHome, environ: Mapping[str, str]) -> tuple[Mapping[str, StoredPromptQueue], str]:
+def _read_prompt_queues(home: CommHome, environ: Mapping[str, str]) -> tuple[QueueFileContents, str]:
     """Return the stored prompt queues, and an error message that is empty if they could be read."""
     from sot_tui.fleet import queue_file  # noqa: PLC0415  (not needed for the first frame)
 
     try:
-        return queue_file.read_queue_file(home, environ).queues, ""
+        return queue_file.read_queue_file(home, environ), ""
     except OSError as error:
-        return {}, f"the queued prompts could not be read: {error.strerror}"
+        return queue_file.QueueFileContents({}), f"the queued prompts could not be read: {error.strerror}"
 
 
-def _with_prompt_queues(fleet: Fleet, queues: Mapping[str, StoredPromptQueue]) -> Fleet:
+def _with_prompt_queues(fleet: Fleet, stored: QueueFileContents) -> Fleet:
     """Add the prompt queues, each marked with the agent that it belongs to."""
-    wire_keys = {agent.queue_key: agent.wire_key for agent in get_roster(fleet)} if queues else {}
-    return fleet._replace(
-        queues={key: queue.to_prompt_queue(line=wire_keys.get(key, "")) for key, queue in queues.items()}
-    )
+    wire_keys = {agent.queue_key: agent.wire_key for agent in get_roster(fleet)} if stored.queues else {}
+    queues = {key: queue.to_prompt_queue(line=wire_keys.get(key, "")) for key, queue in stored.queues.items()}
+    return fleet._replace(queues=queues, sent_prompts=stored.sent)
 
 
 def with_task_files(home: CommHome, environ: Mapping[str, str], fleet: Fleet) -> tuple[Fleet, dict[str, str]]:

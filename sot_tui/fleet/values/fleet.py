@@ -23,7 +23,7 @@ from sot_tui.fleet.turns.values import AgentTurn
 from sot_tui.fleet.values.attention import Absence, AgentStateWhenSnoozed
 from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
 from sot_tui.fleet.values.mail import InboxSummary, MailNoticeFailure
-from sot_tui.fleet.values.prompts import PromptQueue
+from sot_tui.fleet.values.prompts import PromptQueue, SentPrompt
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult
 from sot_tui.fleet.values.registry_lock import RegistryLockRemoval, RegistryLockState
 from sot_tui.fleet.values.requests import PendingAgentRequest
@@ -141,6 +141,8 @@ class Fleet(NamedTuple):
     """The lists that agents have proposed and that wait for the user, by address. Read one with `find_proposal`."""
     idle_exchanges: tuple[tuple[str, ...], ...] | None = None
     """The sorted pairs of addresses that have long written to each other without any work. None if nothing counts."""
+    sent_prompts: Mapping[str, SentPrompt] = MappingProxyType({})
+    """By `AgentView.queue_key`."""
 
     @property
     def has_task_records(self) -> bool:

@@ -36,6 +36,17 @@ class QueuedPrompt(NamedTuple):
     """It is the task that the agent was started with."""
 
 
+class SentPrompt(NamedTuple):
+    """An agent's latest delivered prompt. The agent may look idle for a while before its turn shows."""
+
+    sent_at: float = 0.0
+    expires_at: float = 0.0
+    """When no turn is expected any more. A command or a hook may have dealt with the prompt."""
+
+    def is_current(self, now: float) -> bool:
+        return self.sent_at <= now < self.expires_at
+
+
 @json_keys(stuck_agent_key="stuck_line", pause_reason="paused", wait_reason="waiting")
 class PromptQueue(NamedTuple):
     """The prompts queued for one agent, in delivery order."""

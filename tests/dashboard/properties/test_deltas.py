@@ -31,7 +31,7 @@ from sot_tui.fleet.values.attention import Absence, AgentStateWhenSnoozed
 from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus, MailNoticeFailure, PeerQuestion
-from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
 from sot_tui.fleet.values.registry import RegistryEntry, RegistryReadResult, RegistryReadStatus
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase, RegistryLockRemoval, RegistryLockState
 from sot_tui.fleet.values.requests import PendingAgentRequest
@@ -201,6 +201,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     checks=mapping(st.builds(make_check, st.sampled_from(CheckState), TEXT, TIME, st.tuples(TEXT))),
     reviews=mapping(st.builds(AgentReview, id=TEXT, open_findings=COUNT)),
     merged_tasks=mapping(st.builds(MergedTask, TEXT, TEXT, TEXT, st.just(WorkCheck()), TIME, TEXT)),
+    sent_prompts=mapping(st.builds(SentPrompt, NUMBER, NUMBER)),
     hand_overs=mapping(TEXT),
     started_tasks=mapping(st.builds(StartedTask, TEXT, TEXT, st.booleans(), TIME, TEXT, TIME, st.tuples(TEXT))),
     decisions=mapping(

@@ -52,7 +52,7 @@ async def test_prompt_that_cannot_be_saved_is_refused(engine):
 
 
 async def test_prompt_repeated_after_its_delivery_is_not_queued_again(engine):
-    await engine.store.update_queue(API, lambda queue: queue, "next")
+    await engine.store.update_queue(API, lambda queue: queue, make_prompt())
     await engine.store.add_prompt(API, make_prompt(), "api", "")
     await engine.store.put_task_first("api", "task", "next", "api")
     assert engine.queued == []

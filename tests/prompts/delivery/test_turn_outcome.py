@@ -37,7 +37,7 @@ class ResumedQueue:
         self.core = core
         self.worker = PromptQueueWorker(core, self, self, "key", lambda: None, lambda _: asyncio.sleep(0))
 
-    async def update_queue(self, key, change, _delivered=""):
+    async def update_queue(self, key, change, _delivered=None):
         self.queues[key] = change(self.queues[key])
 
     def set_waiting_reason(self, *_, **__):

@@ -327,7 +327,7 @@ async def test_attempt_is_saved_when_it_begins_and_its_id_is_remembered_afterwar
     await engine.enqueue("next")
     await sleep(1)
     assert [prompt.attempt for prompt in stored] == ["plugin:1"]
-    assert read_queue_file(engine.core.home, os.environ) == ({}, ("next",))
+    assert read_queue_file(engine.core.home, os.environ)[:2] == ({}, ("next",))
 
 
 CHANGES = {

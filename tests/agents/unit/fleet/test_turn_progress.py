@@ -8,7 +8,7 @@ from sot_tui.base.git.check import CheckState, WorkCheck
 from sot_tui.fleet.queries import turn_progress
 from sot_tui.fleet.queries.turn_progress import check_whether_turn_has_ended
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt
+from sot_tui.fleet.values.prompts import Continuation, PromptQueue, QueuedPrompt, SentPrompt
 from tests.agents.unit.fleet.sample_agents import first
 from tests.support.screens.fleets import agents, entry, fleet
 from tests.support.screens.scenes import Scene
@@ -19,7 +19,21 @@ pytestmark = pytest.mark.guard
 
 PROMPTS = (QueuedPrompt("p", "go"),)
 CONTINUING = {"row:r": PromptQueue(PROMPTS, continuation=Continuation(NOW + 60))}
+UNDELIVERED = {"row:r": PromptQueue(PROMPTS, "a prompt was not delivered", stuck_agent_key="row:r")}
+WITH_TASK = {"task_first_line": "go", "is_agent": True}
+
+
+def done_with_prompt_sent(ago):
+    return make_fleet(make_row("done"), sent_prompts={"row:r": SentPrompt(NOW - ago, NOW - ago + 60)})
+
+
 WAITS = {
+    "done before its last prompt": (done_with_prompt_sent(1), False, None),
+    "done, and its last prompt began no turn": (done_with_prompt_sent(61), False, "done"),
+    "idle, with an undelivered prompt": (make_fleet(make_row("idle"), queues=UNDELIVERED), False, "blocked"),
+    "idle before its task": (make_fleet(make_row("idle", started_at=NOW - 5, **WITH_TASK)), False, None),
+    "idle without a task": (make_fleet(make_row("idle", started_at=NOW - 5, is_agent=True)), False, "done"),
+    "done with its task": (make_fleet(make_row("done", started_at=NOW - 5, **WITH_TASK)), False, "done"),
     "done": (make_fleet(make_row("done")), False, "done"),
     "done, with mail to read": (make_fleet(make_row("done")), True, None),
     "done, with prompts queued": (make_fleet(make_row("done"), queues={"row:r": PromptQueue(PROMPTS)}), False, None),
