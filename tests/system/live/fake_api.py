@@ -252,7 +252,9 @@ def _choose_reply(
 
 
 def _latest_user_text(messages: list[dict[str, Any]]) -> str:
-    """Return the user's latest message, or "" if a tool result came after it."""
+    """Return the user's latest message or a sub-agent's new task, or "" if a tool result came after it."""
+    if messages and messages[-1].get("type") == "agent_message":  # from one of Codex's agents to another
+        return "".join(part.get("encrypted_content", "") for part in messages[-1]["content"])
     from_user = [message for message in messages if message.get("role") == "user" or "output" in message]
     content = from_user[-1].get("content", from_user[-1].get("parts")) if from_user else None
     if not isinstance(content, list):
