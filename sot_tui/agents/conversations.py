@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 FILE = "conversation"
 _ARGUMENTS = f"{FILE}-arguments"
+ENVIRONMENT = f"{FILE}-environment"
 
 _HEAD_BYTES = 1 << 17
 """A transcript's working directory and first prompt are expected within this many bytes of its start."""
@@ -59,16 +60,14 @@ def read_conversation_id(home: CommHome, row_folder: str, agent: str) -> str | N
 def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversation: str) -> None:
     """Store the id of the conversation that is open in a terminal. Raises OSError.
 
-    For a new id, also save the agent's extra command-line arguments, so that they can be looked up by that id later.
+    For a new id, also save the agent's arguments and the record of its environment, to be looked up by that id later.
     """
     if read_conversation_id(home, row_folder, agent) != conversation:
         _write_file_in_row_folder(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
-        with suppress(FileNotFoundError):
-            current = home.disk.read_with_size_limit(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES)
-            if conversation:
-                _write_file_in_row_folder(
-                    home, row_folder, f"{_ARGUMENTS}.{agent}.{conversation}", os.fsdecode(current)
-                )
+        for name in (f"{_ARGUMENTS}.{agent}", f"{ENVIRONMENT}.{agent}"):
+            current = home.disk.read_if_exists(f"{row_folder}/{name}", _HEAD_BYTES)
+            if conversation and current is not None:
+                _write_file_in_row_folder(home, row_folder, f"{name}.{conversation}", os.fsdecode(current))
 
 
 def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversation: str, argv: Sequence[str]) -> None:

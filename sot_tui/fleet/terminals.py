@@ -39,6 +39,8 @@ def describe_how_program_ended(row: RowSnapshot | None) -> str:
     """Describe how the program in a terminal ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:
         return ""
+    if row.is_held:
+        return row.start_error
     if ENDED_BY_USER in row.end_reason and not row.start_error:
         return f"it was {ENDED_BY_USER}"  # the signal is only how we ended it
     why = row.start_error or row.end_reason

@@ -211,7 +211,8 @@ def _should_push_without_hook(
         return is_old_enough and (is_before_hooks or not (has_hooks and hooks_push("Notification")))
     if need.why is AttentionReason.ERROR and status.is_temporary_stop:
         return is_old_enough  # a retry may be about to be queued
-    return need.why in {
+    is_held = row is not None and row.is_held
+    return is_held or need.why in {
         AttentionReason.ERROR,
         AttentionReason.CRASHED,
         AttentionReason.INTERRUPTED,

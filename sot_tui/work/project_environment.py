@@ -1,4 +1,4 @@
-"""Removes environment variables that belong to another project: direnv, virtualenv, conda, npm and git.
+"""Removes environment variables that belong to another project: direnv, virtualenv, conda, npm, git and exports.
 
 Users start agents for many projects from one terminal, so an agent could inherit the wrong project's variables. They
 are kept if the agent starts in the project that they belong to.
@@ -14,9 +14,11 @@ import zlib
 from contextlib import suppress
 
 from sot_tui.base import paths
+from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.work import git
 from sot_tui.work.git_commands.building import REPOSITORY_VARIABLES
-from sot_tui.work.shell.running import COMMANDS_VARIABLE
+from sot_tui.work.shell.running import COMMANDS_VARIABLE, EXPORTS_VARIABLE, NEW_VARIABLE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -54,6 +56,9 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
         if folder and not is_base and not _is_project_python_env(folder, root, cleaned.get("PWD", "")):
             cleaned = _remove_env_vars_and_folder_paths(cleaned, folder, companions)
             cleaned.pop(variable, None)
+    exports = list_exports_of_other_project(environ, root)
+    if exports:  # a shell in this project sets those of its start-up files again
+        cleaned = {name: cleaned[name] for name in cleaned.keys() - exports} | {EXPORTS_VARIABLE: "", NEW_VARIABLE: "1"}
     # Once the shell has been asked, a `node_modules/.bin` on PATH is from its start-up files.
     if COMMANDS_VARIABLE in cleaned:
         return cleaned
@@ -63,6 +68,29 @@ def strip_other_project_variables(environ: Mapping[str, str], root: str) -> dict
             if not _is_inside_folder(root, project) and not _is_inside_folder(project, root):
                 cleaned = _remove_env_vars_and_folder_paths(cleaned, folder, ())
     return cleaned
+
+
+def list_exports_of_other_project(environ: Mapping[str, str], root: str) -> list[str]:
+    """Return what the user's shell has exported, if that shell is in another project than the one at `root`."""
+    names = environ.get(EXPORTS_VARIABLE, "").split()
+    cwd = environ.get("PWD", "/")
+    if not names or not find_checkout_above(cwd) or is_same_project(cwd, root):
+        return []
+    return [name for name in names if name in environ]
+
+
+def is_same_project(cwd: str, root: str) -> bool:
+    """Return whether a shell in `cwd` is in the project at `root`, or in another checkout of its repository."""
+    if not cwd.startswith("/"):
+        return False
+    own = find_checkout_above(cwd)
+    other = find_checkout_above(root)
+    if not (own and other):
+        return not own and _is_inside_folder(cwd, root)
+    try:
+        return own == other or git.find_common_git_folder(own) == git.find_common_git_folder(other)
+    except SotError:
+        return False
 
 
 def _is_project_python_env(python: str, root: str, cwd: str) -> bool:

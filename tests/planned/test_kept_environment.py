@@ -10,7 +10,7 @@ import pytest
 from sot_tui.base import processes
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.planned import recovery, stay_awake
-from sot_tui.engine.terminals.environment import agent_shell, planned_environment
+from sot_tui.engine.terminals.environment import agent_shell, kept_environment, planned_environment
 from sot_tui.fleet.planned import task_file
 from sot_tui.fleet.planned.values import PlannedTask
 from tests.planned.night import GATE
@@ -28,7 +28,8 @@ def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missin
     planner = engine | {"REGION": "eu", "STAGE": "test", "TOKEN": "made-up", "GNOME_X": "1", "_SOT_SHELL": "/bin/bash"}
     found = agent_shell.read_agent_shell(home, planner, str(tmp_path), "none").variables
     task = task_file.StoredTask(PlannedTask("a", "a", *[str(tmp_path)] * 3, "a", "claude"))
-    with planned_environment.keep_environment(engine, found, [task]) as (task,):
+    record = kept_environment.record_environment(home, found.environ, str(tmp_path))
+    with planned_environment.keep_environment(engine, found.environ, record, [task]) as (task,):
         task_file.write_task_file(home, engine, task_file.TaskFileContents((task,)))
     assert "made-up" not in Path(task_file.task_file_path(engine)).read_text()
     environ, lacks = planned_environment.restore_environment(home, engine, task)
@@ -39,7 +40,9 @@ def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missin
     assert lacks.startswith("it would lack STAGE")
     assert "TOKEN" in lacks
     assert (environ["REGION"], "API_KEY" in environ, "GNOME" in lacks) == ("eu", False, False)
-    assert not planned_environment.restore_environment(home, engine | {"STAGE": "test", "TOKEN": "new"}, task)[1]
+    again = engine | {"STAGE": "test", "TOKEN": "made-up"}
+    assert not planned_environment.restore_environment(home, again, task)[1]
+    assert "your shell's TOKEN" in planned_environment.restore_environment(home, again | {"TOKEN": "new"}, task)[1]
 
 
 @pytest.mark.e2e
@@ -81,6 +84,10 @@ def test_task_that_a_reboot_interrupted_does_not_go_on_without_its_variable(nigh
     machine.start()
     until(lambda: "would lack DATABASE" in night.lines().get("shop/a", {}).get("summary", ""), night.describe)
     assert night.heard() == [GATE]
+    machine.stop()
+    monkeypatch.setenv("DATABASE", "test-db")
+    machine.start()
+    until(lambda: len(night.heard()) == 2, night.heard)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="a Mac has caffeinate")

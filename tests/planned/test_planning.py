@@ -25,6 +25,7 @@ from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.registry import RegistryReadResult, RegistryReadStatus
 from sot_tui.setup import services
 from sot_tui.work.shell.agent_call import AgentCall
+from sot_tui.work.shell.variables import ShellVariables
 from sot_tui.work.working_copy.values import ProjectQuestion, ProjectRecipe
 from tests.planned.stand_ins import (
     NOW,
@@ -46,13 +47,14 @@ def plan(engine, tmp_path, monkeypatch):
     """Return a function that plans tasks in `shop`. No shell is asked, and Claude Code is an empty file."""
 
     async def read_shell(*_, **__):
-        return SimpleNamespace(call=AgentCall(dict(os.environ)), notes=(), variables=None)
+        return SimpleNamespace(call=AgentCall(dict(os.environ)), notes=(), variables=ShellVariables({}))
 
     (tmp_path / "claude").touch(0o755)
     (tmp_path / "plain").mkdir()
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     engine.core.provide(CallerEnvironmentResolver, SimpleNamespace(read_shell=read_shell))
-    monkeypatch.setattr(commands.planned_environment, "keep_environment", lambda *args: nullcontext(args[2]))
+    monkeypatch.setattr(commands.planned_environment, "keep_environment", lambda *args: nullcontext(args[3]))
+    monkeypatch.setattr(commands.kept_environment, "record_environment", lambda *_: None)
     monkeypatch.setattr(commands.stay_awake, "can_prevent_sleep", lambda _: True)
     monkeypatch.setattr(obstacles, "list_obstacles", lambda *_: ())
     monkeypatch.setattr(obstacles, "list_questions", lambda *_: ())

@@ -173,7 +173,6 @@ async def test_resumed_task_is_continued_or_given_again(engine, monkeypatch, tit
     sent = []
     fleet = make_fleet("o Idle", {"title": title}, interrupted_at=NOW - 300, started_at=NOW - 100)
     monkeypatch.setattr(PromptDispatcher, "send_prompt_next", send)
-    monkeypatch.setattr(recovery.TaskRecovery, "_find_what_it_lacks", lambda *_: asyncio.sleep(0, ""))
     monkeypatch.setattr(recovery.TaskRecovery, "_get_environment", lambda *_: engine.core.environ)
     await engine.store(fleet, StoredTask(make_task("tax"), RUNNING, row=ROW, run_started_at=NOW - 900))
     await engine.schedule(rounds=3)

@@ -48,7 +48,7 @@ def test_what_the_user_set_by_hand_wins_over_start_up_files(user):
     user.set_start_up(f"echo Welcome; export A=file B=file PATH={user.home}/shims:$PATH")
     by_hand = {"A": "hand", "PATH": f"/mine:{user.home}/shims:{user.environ['PATH']}"}
     found = user.ask(**by_hand).variables
-    assert (found.environ["A"], found.environ["B"], found.overridden) == ("hand", "file", {"A"})
+    assert (found.environ["A"], found.environ["B"]) == ("hand", "file")
     assert found.environ["PATH"].startswith(f"/mine:{user.home}/shims:")
 
 
@@ -158,10 +158,7 @@ def test_only_the_folders_changes_win_if_the_shell_files_and_the_user_disagree(r
     found = read(
         {"MODEL": "mine", "OLD": "1"}, {"MODEL": "file", "OLD": "1", "NEW": "1"}, {"MODEL": "file", "NEW": "1"}
     )
-    assert ([found.environ.get(name) for name in ("MODEL", "OLD", "NEW")], found.overridden) == (
-        ["mine", None, "1"],
-        {"MODEL"},
-    )
+    assert [found.environ.get(name) for name in ("MODEL", "OLD", "NEW")] == ["mine", None, "1"]
     assert "UNSET" not in read({SHELL_VARIABLE: "/bin/zsh"}, {"UNSET": "1"}).environ
     environ = read(
         {"SSH_AUTH_SOCK": "mine"},

@@ -227,5 +227,5 @@ class CheckJobs:
         """Return the environment in which the user started the agent, since the service's own may lack their tools."""
         rows = await self._core.get(TerminalServices).wait_for_rows()
         if agent.row:
-            return rows.get_start_environment(agent.row.id) or await self._workers.read_environment(0)
+            return await rows.require_environment(agent.row.id)
         return await self._workers.read_environment(agent.session.pid if agent.session else 0)

@@ -143,6 +143,8 @@ class ResumeRow(
 
     row: str
     size: tuple[int, int] | None = None
+    accepted: str | None = None
+    """The `ResumeCommandLine.obstacle` that the user has seen, if they ask for this. Any other holds the agent."""
 
 
 @json_keys(error="fault")
@@ -153,6 +155,8 @@ class ResumeCommandLine(CommandResult):
     text: str
     error: str = ""
     """Why the command cannot be run; empty if it can."""
+    obstacle: str = ""
+    """How the agent's environment would differ from the one that it had."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:

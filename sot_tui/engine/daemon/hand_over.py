@@ -9,6 +9,7 @@ start a daemon.
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 from collections import Counter
 from typing import TYPE_CHECKING
@@ -17,6 +18,7 @@ from sot_tui.base import paths, program
 from sot_tui.base.git.check import CheckState
 from sot_tui.base.plurals import pluralize
 from sot_tui.engine.daemon import restart
+from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.engine.terminals.row import TerminalPhase
 from sot_tui.fleet.merges import count_pending_merges
 from sot_tui.fleet.planned import readiness
@@ -219,8 +221,9 @@ class DaemonHandover:
                 "there is no `sotd` beside this program or on the search path"
             )
             return
+        environ = environment_origin.mark_exports(os.getpid(), self._environ)
         try:
-            self._daemon = restart.start_daemon(self._home, self._environ, command, arguments)
+            self._daemon = restart.start_daemon(self._home, environ, command, arguments)
         except OSError as error:
             self.exit_message = (
                 f"{self._status_text}, but without the background service: sotd "

@@ -142,9 +142,8 @@ def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
     args = _build_daemon_arguments(home, environ, old)
     if old.pid:
         stop_daemon(home, environ)
-    new = _wait_for_new_engine(
-        home, environ, old, start_daemon(home, {**environ, "SOT_COMM_HOME": home.path}, command, args)
-    )
+    own = environment_origin.mark_exports(os.getpid(), environ) | {"SOT_COMM_HOME": home.path}
+    new = _wait_for_new_engine(home, environ, old, start_daemon(home, own, command, args))
     if new.process_kind == "dashboard":
         return f"The open dashboard (pid {new.pid}) has taken over; if you opened it before an upgrade, reopen it"
     return f"Background service started (pid {new.pid}). Your agents keep running"

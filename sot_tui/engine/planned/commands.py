@@ -37,7 +37,7 @@ from sot_tui.engine.planned.proposals import ProposalStore
 from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.servers.copy_check import CopyCheck
 from sot_tui.engine.servers.launcher import run_in_worker
-from sot_tui.engine.terminals.environment import planned_environment
+from sot_tui.engine.terminals.environment import kept_environment, planned_environment
 from sot_tui.fleet.planned.task_file import FAILED, WAITING, StoredTask
 from sot_tui.fleet.planned.task_list import begins_with_command, quote_command
 from sot_tui.fleet.planned.values import TITLE_CHARS, PlannedTask, check_limits, parse_tries
@@ -47,7 +47,7 @@ from sot_tui.fleet.planned.warnings.lists import is_doubt
 from sot_tui.fleet.usage import UsagePlan
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable, Sequence
+    from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
     from sot_tui.engine.core import EngineCore
     from sot_tui.engine.planned.agent_choice import AgentChoice
@@ -112,14 +112,12 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
             _refuse_for(report.warnings, BROKEN_SANDBOX.covers)
             await context.in_thread(choice.remember_mode)
             completed = _complete_tasks(core, command, draft, stored)
-            with planned_environment.keep_environment(core.environ, shell.variables, completed) as kept:
-                await store.save(*kept, plan=command.id)
+            await _save_with_environment(context, store, shell.variables.environ, completed, plan=command.id)
             await _record_plan(core, draft.tasks, proposal)
         elif command.try_agent in choice.agents:
             _refuse_for(warnings, BROKEN_SANDBOX.covers)
             if trial := await context.in_thread(trials.draft_task, command, choice):
-                with planned_environment.keep_environment(core.environ, shell.variables, [trial]) as kept:
-                    await store.save(*kept)
+                await _save_with_environment(context, store, shell.variables.environ, [trial])
         if draft.tasks[0].has_worktree:
             trials.retire_old_failures(project, report.subject)
             warnings = (*report.warnings, *warnings, *trials.list_warnings(project, choice))
@@ -163,6 +161,14 @@ def _with_time_limit(core: EngineCore, command: PlanTasks) -> PlanTasks:
     if command.time_limit is not None:
         return command
     return replace(command, time_limit=int(core.settings.config.get_seconds("time_limit")))
+
+
+async def _save_with_environment(
+    context: CommandContext, store: TaskStore, environ: Mapping[str, str], tasks: list[StoredTask], plan: str = ""
+) -> None:
+    record = await context.in_thread(kept_environment.record_environment, context.home, environ, tasks[0].task.root)
+    with planned_environment.keep_environment(context.environ, environ, record, tasks) as kept:
+        await store.save(*kept, plan=plan)
 
 
 def _complete_tasks(

@@ -7,7 +7,6 @@ the task, and any other gets "continue". A task that the user has stopped or end
 from __future__ import annotations
 
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError
@@ -19,13 +18,11 @@ from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.terminals.agent_processes import is_start_held_up
 from sot_tui.engine.terminals.capsule.capsule_manager import CRASH_PAUSES
-from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.row import TerminalPhase
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.lifecycle.facts import has_readable_conversation
 from sot_tui.fleet.lifecycle.phases import Cause, Step
 from sot_tui.fleet.lifecycle.status import decide_agent_phase
-from sot_tui.fleet.queue_file import UNDELIVERED, StoredPrompt
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import ENDED_BY_USER
 from sot_tui.fleet.values.prompts import CONTINUE_PROMPT
@@ -99,8 +96,6 @@ class TaskRecovery:
             # The restart is counted first, so that it counts even if the engine is killed during it.
             await self._store.save(stored._replace(restarts=stored.restarts + 1))
             await CommandContext(self._core).run_command(ResumeRow(stored.row))
-        elif lacks := await self._find_what_it_lacks(stored):
-            await self._hold(stored, agent, f"held: {lacks}")
         else:
             await self._prompt_again(stored, agent)
             await self._store.save(stored._replace(run_started_at=agent.row.started_at, restarts=stored.restarts + 1))
@@ -112,23 +107,6 @@ class TaskRecovery:
             return False
         mono = self._clock.monotonic()
         return mono - self._unreachable_since.setdefault(row.id, mono) <= max(CRASH_PAUSES)
-
-    async def _find_what_it_lacks(self, stored: StoredTask) -> str:
-        """Describe what the task's environment lacks. Return "" if nothing, or only what the user has accepted."""
-        core = self._core
-        environ = self._get_environment(stored)
-        _, lacks = await core.pool.run(partial(planned_environment.restore_environment, core.home, environ, stored))
-        return "" if lacks == stored.lacks else lacks
-
-    async def _hold(self, stored: StoredTask, agent: AgentView, reason: str) -> None:
-        """Leave the task to the user, with its next prompt in a paused queue that gives the reason."""
-        queues = await self._prompts.wait_until_running()
-        text = await self._choose_prompt(stored, agent)
-        prompt = StoredPrompt(f"{stored.task.prompt_id}-held", text, self._clock.now())
-        await queues.update_queue(
-            agent.id, lambda queue: queue._replace(prompts=queue.prompts or (prompt,)).with_hold(UNDELIVERED, reason)
-        )
-        await self._store.save(removed=[stored.task.id])
 
     async def _prompt_again(self, stored: StoredTask, agent: AgentView) -> None:
         """Send the task or "continue" again, in place of any prompt that is stuck in the agent's queue."""

@@ -199,7 +199,7 @@ class ReviewerService:
         rows = await self._core.get(TerminalServices).wait_for_rows()
         agent = self._find_author(folder)
         row = rows.find_terminal(agent.row.id) if agent and agent.row else None
-        author_env = rows.get_start_environment(row.id) if row and agent and row.agent == agent.kind else {}
+        author_env = await rows.require_environment(row.id) if row and agent and row.agent == agent.kind else {}
         if not author_env and agent and agent.session and agent.session.pid:
             author_env = await self._workers.read_environment(agent.session.pid)
         sender_env = self._environments.pop(folder, None) or author_env or await self._workers.read_environment(0)

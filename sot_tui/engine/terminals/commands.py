@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities, catalog, conversations
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths, processes
+from sot_tui.base.errors import RefusedError
 from sot_tui.caller import identity, spawning
 from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
@@ -69,6 +70,7 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
     """Start a terminal, first finding its past conversation and creating its worktree if requested."""
     home = context.home
     environ = context.environ
+    past_env = None
     if command.past:
         complete = partial(
             validate_and_fill_resume_request,
@@ -81,22 +83,28 @@ async def _prepare_and_start_terminal(context: CommandContext, rows: RowManager,
         completed = await context.in_thread(complete)
         if isinstance(completed, TerminalRequestRefused):
             return build_refusal_result(completed)
+        try:
+            past_env = await rows.capsules.require_conversation_environment(
+                command.agent, command.past.id, completed.root, command.caller_pid
+            )
+        except RefusedError as error:
+            return build_refusal_result(TerminalRequestRefused("capsule_spawn_failed", error.message))
         if completed.instead_of:
-            return await switch_conversation(rows, completed)
+            return await switch_conversation(rows, completed, past_env)
         command = completed
         own = await context.in_thread(_find_terminal_to_restart, home, environ, command, rows.list_rows())
         if own:
-            row = await rows.restarts.restart_agent(own.id, command.caller_pid, command.size)
+            row = await rows.restarts.restart_agent(own.id, size=command.size, environ=past_env)
             if isinstance(row, TerminalRequestRefused):
                 return build_refusal_result(row)
             return StartRowResult(succeeded=True, message=f"agent '{row.label}' is running again", row=row.id)
     if not command.worktree:
-        return await start_terminal(context.core, rows, command)
+        return await start_terminal(context.core, rows, command, past_env)
     worktree = await context.in_thread(new_row.create_worktree, home, environ, command)
     if isinstance(worktree, TerminalRequestRefused):
         return build_refusal_result(worktree)
     log_warnings(context.core, (f"{worktree.path}: {error}" for error in worktree.errors))
-    result = await start_terminal(context.core, rows, replace(command, root=worktree.path))
+    result = await start_terminal(context.core, rows, replace(command, root=worktree.path), past_env)
     return replace(result, worktree=worktree.path, base=worktree.base, warnings=(*worktree.errors, *result.warnings))
 
 
@@ -153,7 +161,7 @@ async def _stop_agent_or_remove_terminal(
 @command_handler(command_types.ResumeRow, log=EventTopic.ROW)
 async def _resume_terminal(context: CommandContext, command: command_types.ResumeRow) -> CommandOutcome:
     rows = context.get(TerminalServices).require_rows()
-    row = await rows.restarts.restart_agent(command.row, command.caller_pid, command.size)
+    row = await rows.restarts.restart_agent(command.row, command.caller_pid, command.size, accepted=command.accepted)
     if isinstance(row, TerminalRequestRefused):
         return CommandOutcome.failure(row.message)
     return CommandOutcome(succeeded=True, message=f"agent '{row.label}' is running again")
@@ -281,7 +289,7 @@ def _find_terminal_to_restart(
     return sharing.find_ended_terminal_of_conversation(home, environ, terminals, request.agent, past.id)
 
 
-async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowResult:
+async def switch_conversation(rows: RowManager, request: CreateRow, environ: Mapping[str, str]) -> StartRowResult:
     """Stop the agent in an existing terminal, and restart it in the past conversation that was requested.
 
     `request.instead_of` names the terminal.
@@ -292,7 +300,7 @@ async def switch_conversation(rows: RowManager, request: CreateRow) -> StartRowR
         changes = {"agent": request.agent, "account": request.account, "folder": folder, "command": (), "task": ""}
         changes |= {"arguments": request.arguments, "program": row.program if row.agent == request.agent else ""}
         refusal = await rows.change_launch_settings(row.id, past=request.past, **changes)
-        row = refusal or await rows.restarts.restart_agent(row.id, request.caller_pid, request.size)
+        row = refusal or await rows.restarts.restart_agent(row.id, size=request.size, environ=environ)
     if isinstance(row, TerminalRequestRefused):
         return StartRowResult(succeeded=False, message=row.message, code=row.code)
     return StartRowResult(succeeded=True, message=f"agent '{row.label}' switched to another conversation", row=row.id)

@@ -76,6 +76,8 @@ class Row:
     phase: TerminalPhase = TerminalPhase.STOPPED
     activation_error: str = ""
     """Why the last start failed."""
+    is_held: bool = False
+    """The last start was not made, because the agent would not have got its environment back. Not saved."""
     run: str = ""
     """The id of the current run; empty if the row has never run."""
     ended: str = ""

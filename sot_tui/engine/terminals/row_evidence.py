@@ -186,6 +186,7 @@ class TerminalStateTracker:
             handle=self._rows.addresses.get_mail_address(row),
             end_reason=row.ended,
             start_error=row.activation_error,
+            is_held=row.is_held,
             has_crashed=row.crashed,
             since=row.ended_at or None,
             folder=row.folder,

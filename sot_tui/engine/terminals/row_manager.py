@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
-from sot_tui.base.errors import describe_error
+from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
 from sot_tui.engine.terminals import row_handles, start_checks
@@ -149,6 +149,13 @@ class RowManager:
         """Return the environment of a terminal's last start; empty if that is unknown."""
         managed = self._table.find(key)
         return managed.environ if managed else {}
+
+    async def require_environment(self, key: str) -> Mapping[str, str]:
+        """Return the environment for a check or a reviewer of a terminal's agent. Raises RefusedError."""
+        managed = self._table.find(key)
+        if managed is None:
+            raise RefusedError("that agent is gone")
+        return await self.capsules.require_environment(managed)
 
     def get_capsule_client(self, key: str) -> CapsuleClient | None:
         managed = self._table.find(key)
@@ -355,7 +362,7 @@ class RowManager:
             await self._blocking(lambda: self._store.save(row))
         except OSError as error:
             return TerminalRequestRefused("persist_failed", f"agent '{row.slug}' could not be saved: {error.strerror}")
-        return await self.capsules.start_capsule(managed, resumes=False, shell=shell)
+        return await self.capsules.start_capsule(managed, resumes=False, shell=shell, is_chosen=True)
 
     async def _undo_terminal_creation(self, managed: ManagedTerminal, previous: Row | None) -> None:
         row = managed.row

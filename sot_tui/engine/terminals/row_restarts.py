@@ -5,11 +5,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.agents import catalog
 from sot_tui.agents.installed import AgentUnavailable
+from sot_tui.base.errors import RefusedError
 from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.engine.command_types.terminals import ResumeCommandLine
 from sot_tui.engine.terminals import last_session, launch
-from sot_tui.engine.terminals.environment import environment_origin
 from sot_tui.engine.terminals.row import (
     FINAL_PHASES,
     Row,
@@ -39,9 +40,18 @@ class RowRestarts:
         self._blocking = blocking
 
     async def restart_agent(
-        self, key: str, caller_pid: int = 0, size: tuple[int, int] | None = None
+        self,
+        key: str,
+        caller_pid: int = 0,
+        size: tuple[int, int] | None = None,
+        *,
+        accepted: str | None = None,
+        environ: Mapping[str, str] | None = None,
     ) -> Row | TerminalRequestRefused:
-        """Restart an agent in its previous conversation, with the environment of process `caller_pid`."""
+        """Restart an agent in its previous conversation, with the environment that it had, or else with `environ`.
+
+        `accepted` is as in `ResumeRow`. Process `caller_pid` may have the secrets that the agent needs.
+        """
         managed = self._table.find(key)
         if managed is None:
             return build_unknown_terminal_refusal(key)
@@ -51,10 +61,18 @@ class RowRestarts:
                 return TerminalRequestRefused(
                     "capsule_not_ready", f"agent '{managed.row.slug}' has not ended (phase: {phase.value})"
                 )
+            is_chosen = accepted is not None or environ is not None
+            if environ is None:
+                is_shell = managed.row.agent == catalog.SHELL.key  # it always gets the caller's environment
+                restored = await self._capsules.restore_environment(managed, caller_pid, by_user=is_chosen or is_shell)
+                obstacle = restored.describe_obstacle()
+                if obstacle and obstacle != accepted:
+                    return self._capsules.hold(managed, obstacle)
+                environ = restored.environ
             managed.crashes.clear()
-            managed.environ = await self._capsules.resolve_restart_environment(managed.row, caller_pid)
+            managed.environ = environ
             managed.size = size or managed.size
-            refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run))
+            refused = await self._capsules.start_capsule(managed, resumes=bool(managed.row.run), is_chosen=is_chosen)
         return refused or managed.row
 
     async def start_with_task(self, key: str, task: str) -> TerminalRequestRefused | None:
@@ -110,12 +128,16 @@ class RowRestarts:
         async with managed.lock:
             if managed.row.id not in self._table.by_id:  # removed while this call waited for the lock
                 return build_unknown_terminal_refusal(key)
+            try:
+                environ = await self.choose_successor_environment(key, managed.row.agent, caller_pid)
+            except RefusedError as error:
+                return TerminalRequestRefused("capsule_spawn_failed", error.message)
             stop_error = await self._capsules.stop_agent_and_verify_exit(managed, "moved to another account")
             if stop_error:
                 return TerminalRequestRefused(
                     "capsule_end_not_reached", f"agent '{managed.row.slug}' has not ended: {stop_error}"
                 )
-            managed.environ = await self.choose_successor_environment(key, managed.row.agent, caller_pid)
+            managed.environ = environ
             try:
                 await self._blocking(copy_conversation, managed.environ)
                 await self._table.save_changes(managed, account=account)
@@ -136,10 +158,13 @@ class RowRestarts:
         async with managed.lock:
             if managed.row.id not in self._table.by_id:  # removed while this call waited for the lock
                 return build_unknown_terminal_refusal(key)
+            try:
+                environ = await self.choose_successor_environment(key, changes["agent"], caller_pid)
+            except RefusedError as error:
+                return TerminalRequestRefused("capsule_spawn_failed", error.message)
             stop_error = await self._capsules.stop_agent_and_verify_exit(managed, "handed over")
             if stop_error:
                 return TerminalRequestRefused("capsule_end_not_reached", stop_error)
-            environ = await self.choose_successor_environment(key, changes["agent"], caller_pid)
             try:
                 await self._table.save_changes(managed, **changes)
             except OSError as error:
@@ -147,13 +172,13 @@ class RowRestarts:
             notify_test_of_race_point("row.replaced")
             managed.crashes.clear()
             managed.environ = environ
-            return await self._capsules.start_capsule(managed, resumes=resumes)
+            return await self._capsules.start_capsule(managed, resumes=resumes, is_chosen=True)
 
     async def choose_successor_environment(self, key: str, agent: str, caller_pid: int) -> Mapping[str, str]:
         """Return the environment for the agent that takes over a terminal.
 
         It keeps the terminal's variables, so the work stays with its provider. Only an agent of another kind also
-        gets the caller's.
+        gets the caller's. Raises RefusedError if the terminal's are lost.
         """
         caller_env = await self._capsules.resolve_agent_environment(caller_pid)
         managed = self._table.find(key)
@@ -161,7 +186,7 @@ class RowRestarts:
             return caller_env
         strip = partial(strip_other_project_variables, caller_env, managed.row.root)
         more = {} if agent == managed.row.agent else await self._blocking(strip)
-        return more | environment_origin.continue_in_session(managed.environ, caller_env)
+        return more | dict(await self._capsules.require_environment(managed, caller_pid))
 
     async def build_resume_command(self, key: str, caller_pid: int = 0) -> ResumeCommandLine:
         """Return the command that would resume an agent, for display, or an error message."""
@@ -169,10 +194,12 @@ class RowRestarts:
         if managed is None:
             return ResumeCommandLine("", build_unknown_terminal_refusal(key).message)
         row = managed.row
-        environ = await self._capsules.resolve_agent_environment(caller_pid)
-        shell = await self._capsules.read_shell(environ, row)
+        restored = await self._capsules.restore_environment(managed, caller_pid, by_user=True)
+        shell = await self._capsules.read_shell(restored.environ, row)
         plan = partial(launch.plan_launch, self._home, row, shell, self._capsules.engine_info, resumes=bool(row.run))
         try:
-            return ResumeCommandLine((await self._blocking(plan)).display_command)
+            return ResumeCommandLine(
+                (await self._blocking(plan)).display_command, obstacle=restored.describe_obstacle()
+            )
         except AgentUnavailable as error:
             return ResumeCommandLine("", str(error))

@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 
 
 async def start_terminal(
-    core: EngineCore, rows: RowManager, command: CreateRow, planned_env: Mapping[str, str] | None = None
+    core: EngineCore, rows: RowManager, command: CreateRow, kept_env: Mapping[str, str] | None = None
 ) -> StartRowResult:
-    """Start an agent. A planned task passes `planned_env`, and changes none of the project's defaults."""
+    """Start an agent. A planned task or a past conversation has a `kept_env`, and changes no default of the project."""
     home = core.home
     environ = core.environ
     command, program = await core.pool.run(new_row.convert_command_to_agent_request, home, environ, command)
@@ -37,9 +37,7 @@ async def start_terminal(
         plan = await core.pool.run(new_row.plan_new_terminal, home, environ, command, rows.list_rows())
         if isinstance(plan, TerminalRequestRefused):
             return build_refusal_result(plan)
-        row = await rows.create_terminal(
-            replace(new_row.build_terminal_spec(plan, command), program=program), planned_env
-        )
+        row = await rows.create_terminal(replace(new_row.build_terminal_spec(plan, command), program=program), kept_env)
         lost_races = {"handle_in_use", "label_in_use"} if plan.shares_folder else {"handle_in_use"}
         if not tries or not isinstance(row, TerminalRequestRefused) or row.code not in lost_races:
             break
@@ -53,7 +51,7 @@ async def start_terminal(
         return build_refusal_result(row)
     log_warnings(core, await core.pool.run(spawning.preregister_agent_address, home, plan, row.id, row.agent))
     await _mark_terminals_as_shared(core, rows, row.root)
-    if command.is_remembered and not (command.past or planned_env):
+    if command.is_remembered and not (command.past or kept_env):
         # Going back to an existing worktree, or joining an agent, says nothing about where the next task should start.
         is_existing_worktree = bool(split_worktree_path(row.root)[0]) and not command.worktree
         worktree = None if is_existing_worktree or plan.shares_folder else bool(command.worktree)

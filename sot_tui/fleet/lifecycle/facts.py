@@ -189,7 +189,7 @@ def _find_recovery(agent: AgentView, stop: Finding | None, now: float) -> Recove
     if cause is Cause.TIME_LIMIT:  # it waits for the user, also after a reboot
         return Recovery()
     if agent.end_reason:
-        return Recovery(can_restart=bool(row.interrupted_at))
+        return Recovery(can_restart=bool(row.interrupted_at) and not row.is_held)
     is_new_run = row.started_at != task.run_started_at
     if cause is Cause.CUT_OFF:
         return Recovery(can_repeat_prompt=is_new_run)

@@ -28,7 +28,7 @@ _FILE_BYTES = 1 << 26
 
 
 class KeptEnvironment(NamedTuple):
-    """How to find the environment in which the user planned a task. No variable's value is stored."""
+    """How to find the environment in which the user planned a task or started an agent. It has no secret."""
 
     pid: int = 0
     """The process that holds the variables, if it also has the `token`."""
@@ -37,7 +37,14 @@ class KeptEnvironment(NamedTuple):
     """Empty if the shell could not be asked."""
     names: tuple[str, ...] = ()
     set_by_hand: tuple[str, ...] = ()
-    """The names among `names` to which a new shell gives another value."""
+    """The names among `names` to which a new shell gives another value, or none."""
+    unset: tuple[str, ...] = ()
+    """The variables that a new shell had, but this environment did not."""
+    optional: tuple[str, ...] = ()
+    """The names that came from the desktop or the terminal emulator. Another terminal may lack them."""
+    salt: str = ""
+    checksums: tuple[tuple[str, str], ...] = ()
+    """For each name, a few digits by which its value is recognized."""
 
 
 @json_keys(run_started_at="run_started", worked_secs="worked")

@@ -47,7 +47,7 @@ class AttentionReason(Enum):
     INTERRUPTED = "its turn was cut off"
     UNDELIVERED = "a queued prompt could not be delivered"
     UNTOLD = "it cannot be notified of its unread messages"
-    HELD = "its task cannot start"
+    HELD = "it cannot start"
     STALLED = "its work is not finished, and gets no further"
     FEEDBACK = "its pull request has failed checks or new comments"
     DONE = "it is done and nobody has viewed it"
@@ -130,6 +130,8 @@ def get_attention_item_ignoring_snooze(fleet: Fleet, agent: AgentView, now: floa
     task = agent.planned_task
     if task:
         return AttentionItem(agent, AttentionReason.HELD, task.held_since) if task.held_since else None
+    if agent.row and agent.row.is_held:
+        return AttentionItem(agent, AttentionReason.HELD, agent.row.since)
     proposal = find_proposal(fleet, agent)
     if proposal and not agent.has_open_dialog(now):
         return AttentionItem(agent, AttentionReason.PROPOSAL, proposal.proposed_at)

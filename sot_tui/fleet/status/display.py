@@ -73,7 +73,8 @@ def build_display_status(fleet: Fleet, agent: AgentView, now: float) -> AgentDis
     if row is not None and state is not State.ENDED and row.phase not in ACTIVE_PHASES and not agent.is_resting:
         summary = " · ".join(filter(None, (row.phase, row.start_error, summary)))
     summary = " · ".join(filter(None, (describe_pull_request_updates(agent, state), summary)))
-    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not (row and row.has_crashed))
+    has_failed = row is not None and (row.has_crashed or row.is_held)
+    dim = state in {State.SILENT, State.ELSEWHERE} or (state is State.ENDED and not has_failed)
     return AgentDisplayStatus(state, state.value, summary, derived.since, dim)
 
 
@@ -97,8 +98,6 @@ def _choose_summary(fleet: Fleet, agent: AgentView, now: float) -> str:
     if queue and state in {State.DONE, State.IDLE, State.WAITING, State.SILENT, State.WORKING}:
         summary = f"a prompt was not delivered: {queue.wait_reason}" if queue.wait_reason else queue.pause_reason
         return f"{summary} · a message waits too" if stall else summary
-    if queue and state is State.INTERRUPTED and queue.pause_reason.startswith("held: "):
-        return queue.pause_reason
     if stall:
         return f"a message waits: {stall.reason}"
     return _describe_phase(fleet, agent, now) or derived.summary

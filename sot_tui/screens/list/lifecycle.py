@@ -20,7 +20,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.base.git.status import GitStatus
+    from sot_tui.engine.client import ResumeCommandLine
     from sot_tui.fleet.overview import AgentListEntry
+    from sot_tui.fleet.values.terminals import RowSnapshot
     from sot_tui.screens.base_screen import BaseScreen
     from sot_tui.screens.list.selection import AgentSelection
     from sot_tui.screens.window_state import DashboardState, MachineState
@@ -110,7 +112,7 @@ async def _enter_new_shell(
 async def restart_ended_agent(
     screen: BaseScreen[None], line: AgentListEntry, size: Callable[[], tuple[int, int]]
 ) -> None:
-    """Restart an agent that has ended. Any other command may do anything, so the user confirms it first.
+    """Restart an agent that has ended. The user first confirms any other command, or a change of its variables.
 
     `size` is called afterwards for the terminal size, because the window may be resized during the confirmation.
     """
@@ -118,18 +120,32 @@ async def restart_ended_agent(
     row = line.agent.row
     if row:
         command = await machine_state.client.run_command(GetResumeCommand(row.id))
-        facts = (
-            ("Command", command.text),
-            ("Folder", row.folder or row.root),
-            ("Last run", wording.describe_how_agent_exited(row)),
-        )
         if command.error:
             machine_state.show_error(f"{line.caption}: {command.error}")
             return
-        dialog = ConfirmDialog(machine_state, f"Run {line.caption} again?", facts, "Run", focus_confirm=True)
-        choice: int = 1 if row.is_agent else await screen.push_screen_and_await_result(dialog)
-        if choice:
-            await machine_state.run_and_report(ResumeRow(row.id, size()), f"{line.caption} is running again")
+        if command.obstacle or not row.is_agent:
+            dialog = _build_restart_dialog(machine_state, line.caption, row, command)
+            if not await screen.push_screen_and_await_result(dialog):
+                return
+        resume = ResumeRow(row.id, size(), accepted=command.obstacle)
+        await machine_state.run_and_report(resume, f"{line.caption} is running again")
+
+
+def _build_restart_dialog(
+    machine_state: MachineState, caption: str, row: RowSnapshot, command: ResumeCommandLine
+) -> ConfirmDialog:
+    title = f"Run {caption} again?"
+    folder = ("Folder", row.folder or row.root)
+    if not command.obstacle:
+        facts = (("Command", command.text), folder, ("Last run", wording.describe_how_agent_exited(row)))
+        return ConfirmDialog(machine_state, title, facts, "Run", focus_confirm=True)
+    warnings = (
+        ("Held", command.obstacle),
+        ("Risk", "Its conversation may go to another account or provider"),
+        ("Instead", "Export the same values in a shell, open sot-tui there, and run it again"),
+        folder,
+    )
+    return ConfirmDialog(machine_state, title, warnings, "Run anyway")
 
 
 def choose_start_folder(

@@ -64,6 +64,8 @@ def get_state_symbol_and_colour(line: AgentListEntry) -> tuple[str, str]:
 
 def describe_how_agent_exited(row: RowSnapshot) -> str:
     """Return a short description of how an agent's process ended, such as "Crashed (exit 1)"."""
+    if row.is_held:
+        return _capitalize_first(row.start_error)
     if row.start_error:
         return f"Could not run: {row.start_error}"
     if ENDED_BY_USER in row.end_reason:
@@ -107,7 +109,9 @@ def quote_task_in_folder(fleet: Fleet, folder: str) -> str:
 
 def format_agent_summary(fleet: Fleet, line: AgentListEntry, now: float, *, answered: bool = False) -> str:
     """Return the summary shown after an agent's name in the list."""
-    text = _describe_activity(fleet, line, now) or name_state(line)
+    row = line.agent.row
+    text = describe_how_agent_exited(row) if row and row.is_held else _describe_activity(fleet, line, now)
+    text = text or name_state(line)
     if is_snoozed(line.agent) and not line.why:
         return f"Snoozed · {text}"
     return f"Answered · {text}" if answered else text

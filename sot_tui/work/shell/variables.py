@@ -20,6 +20,7 @@ from sot_tui.work.shell import running
 from sot_tui.work.shell.running import (
     COMMANDS_VARIABLE,
     END,
+    NEW_VARIABLE,
     PART,
     PRINT_ENVIRONMENT,
     SHELL_VARIABLE,
@@ -32,8 +33,6 @@ if TYPE_CHECKING:
 
 NOTES_VARIABLE = "_SOT_SHELL_NOTES"
 """What to tell the user before a command of the project runs."""
-NEW_VARIABLE = "_SOT_SHELL_IS_NEW"
-"""Says that an environment only names its shell, and has not been through the start-up files."""
 LOCATION_VARIABLES = frozenset({"HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"})
 """These variables and `SOT_*` locate our files, so an agent must have the same values as its daemon."""
 _KEY_AGENT_VARIABLES = ("SSH_AUTH_SOCK", "SSH_AGENT_PID")
@@ -47,8 +46,6 @@ class ShellVariables(NamedTuple):
     """What could not be honoured, for the user."""
     definition: str = ""
     """The alias or function that has the requested program's name."""
-    overridden: frozenset[str] = frozenset()
-    """The caller's variables to which a new shell would give another value."""
 
 
 def identify_parent_shell(pid: int, environ: Mapping[str, str]) -> dict[str, str]:
@@ -88,7 +85,6 @@ def read_shell_variables(environ: Mapping[str, str], folder: str, root: str, pro
     # A start-up file may start a key agent of its own, which is empty.
     base |= {name: value for name, value in running.parse_environment(started).items() if name in _KEY_AGENT_VARIABLES}
     result = dict(own)
-    overridden = set()
     # `base` is a new shell in the caller's folder, and `new` one in the project's. A variable takes the value from
     # `new` if the two differ, if the caller lacks it without having unset it, or if mise has set it. Any other keeps
     # the caller's value.
@@ -99,13 +95,10 @@ def read_shell_variables(environ: Mapping[str, str], folder: str, root: str, pro
             result.pop(name, None)
             if name in new:
                 result[name] = new[name]
-        elif name in own and name in new and not {*own[name].split(":")} <= {*new[name].split(":")}:
-            overridden.add(name)
     commands = (name for name in os.fsdecode(names).split() if name[0].isalpha() and not name.startswith("fish_"))
     result |= {SHELL_VARIABLE: shell.spelling, COMMANDS_VARIABLE: " ".join(commands)}
     result["PATH"] = _merge_paths(*(variables.get("PATH", os.defpath).split(":") for variables in (own, base, new)))
-    by_hand = frozenset(name for name in overridden if not project_environment.is_set_by(own, name))
-    return ShellVariables(result, (), os.fsdecode(definition).strip(), by_hand)
+    return ShellVariables(result, (), os.fsdecode(definition).strip())
 
 
 def _ask_shell(shell: UserShell, caller_folder: str, folder: str, program: str) -> list[bytes]:

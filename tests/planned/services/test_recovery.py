@@ -55,6 +55,7 @@ async def start(engine, stored=TASK, **changes):
         pytest.param(TASK, {"hand_overs": {ROW: "codex"}}, id="handed over"),
         pytest.param(TASK, {"state": BLOCKED}, id="asks"),
         pytest.param(TASK, {"row": EXITED}, id="exited between turns"),
+        pytest.param(TASK, {"row": EXITED | CUT_OFF | {"is_held": True, "start_error": "held"}}, id="held"),
         pytest.param(TASK, {"row": CUT_OFF | {"stop_reason": "time limit"}}, id="stopped"),
         pytest.param(TASK, {"queue": PromptQueue(continuation=Continuation())}, id="continue is queued"),
         pytest.param(TASK, at_limit(NOW + 3600), id="limited"),
@@ -159,15 +160,3 @@ async def test_agent_that_dies_after_every_resume_is_eventually_given_up(engine)
     await start(engine, row=EXITED | CUT_OFF)
     await look(engine, 2 * MAX_RESTARTS + 4)
     assert (engine.commands, engine.on_disk.tasks) == ([ResumeRow(ROW)] * MAX_RESTARTS, ())
-
-
-async def test_prompt_of_a_task_whose_variables_are_lost_waits_for_the_user(engine):
-    await start(engine)
-    engine.lacks = "it would lack API_KEY"
-    await look(engine)
-    queue = engine.prompts.queue
-    assert (queue.pause_reason, [prompt.text for prompt in queue.prompts]) == (
-        "held: it would lack API_KEY",
-        ["continue"],
-    )
-    assert (engine.prompts.sent, engine.on_disk.tasks) == ([], ())

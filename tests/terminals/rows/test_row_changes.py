@@ -18,7 +18,6 @@ from sot_tui.engine.commands import HANDLERS
 from sot_tui.engine.terminals import commands as row_commands, row_handles
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.capsule.capsule_start import CapsuleStartFailure
-from sot_tui.engine.terminals.environment import planned_environment
 from sot_tui.engine.terminals.row import TerminalPhase as Phase
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.values.fleet import Fleet
@@ -127,7 +126,9 @@ async def test_first_task_is_sent_once(bench, monkeypatch):
 
 async def test_switch_or_shell_fails_if_the_agent_is_gone(bench):
     context = Context(bench)
-    assert not (await row_commands.switch_conversation(bench.rows, CreateRow("", "/shop", instead_of="gone"))).succeeded
+    assert not (
+        await row_commands.switch_conversation(bench.rows, CreateRow("", "/shop", instead_of="gone"), {})
+    ).succeeded
     assert not (await context.handle(OpenShell("gone"))).succeeded
 
 
@@ -294,21 +295,11 @@ async def test_successor_of_another_kind_is_saved_first_and_keeps_the_provider(b
     assert (bench.row.agent, environ["PROVIDER"], environ["MORE"]) == ("codex", "mine", "1")
 
 
-async def test_restart_uses_the_users_variables_or_the_planned_ones_if_the_engine_asks(bench, caller, monkeypatch):
-    async def restart(pid):
-        await bench.rows.stop_agent("shop", "enough")
-        await bench.rows.restarts.restart_agent("shop", pid)
-        return bench.started[-1].request.environ["PROVIDER"]
-
-    monkeypatch.setattr(planned_environment, "find_for_terminal", lambda *_: bench.environ | {"PROVIDER": "planned"})
-    await bench.create()
-    assert (await restart(caller), await restart(0)) == ("caller", "planned")
-    bench.started[-1].pid = caller
-    await bench.restart_engine()
-    assert bench.rows.get_start_environment("shop")["PROVIDER"] == "caller"
-    bench.started[-1].kill()
-    await bench.restart_engine()
-    assert bench.started[-1].request.environ["PROVIDER"] == "planned"
+async def test_shell_that_is_run_again_gets_the_callers_variables(bench, caller):
+    await bench.create(caller_env=bench.environ | {"PROVIDER": "mine"})
+    await bench.rows.stop_agent("shop", "enough")
+    await bench.rows.restarts.restart_agent("shop", caller)
+    assert bench.started[-1].request.environ["PROVIDER"] == "caller"
 
 
 async def test_row_reports_an_unsupported_shell_at_the_start(bench):

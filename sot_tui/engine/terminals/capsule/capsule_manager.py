@@ -20,11 +20,12 @@ from sot_tui.agents import catalog
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.base import paths
 from sot_tui.base.clock import format_age
-from sot_tui.base.errors import UnreadableError
+from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.engine.terminals import last_screen, last_session, launch
 from sot_tui.engine.terminals.capsule import capsule_start, orphans, run_folder
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable, CapsuleVersionMismatch
-from sot_tui.engine.terminals.environment import agent_environment, agent_shell, environment_origin, planned_environment
+from sot_tui.engine.terminals.environment import agent_environment, agent_shell, environment_origin
+from sot_tui.engine.terminals.environment.terminal_environment import TerminalEnvironments, mark_additions
 from sot_tui.engine.terminals.row import (
     FINAL_PHASES,
     NewTerminalSpec,
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.executors import ThreadRunner
+    from sot_tui.engine.terminals.environment.kept_environment import RestoredEnvironment
     from sot_tui.engine.terminals.row_table import ManagedTerminal, RowTable
 
 RESPONSE_TIMEOUT_SECS = 2.0
@@ -93,6 +95,7 @@ class CapsuleManager:
         self._home = home
         self._table = table
         self._environ = dict(environ)
+        self._environments = TerminalEnvironments(home, self._environ)
         self.engine_info = engine_info
         self._blocking = blocking
         self._starting = starting
@@ -103,37 +106,71 @@ class CapsuleManager:
     async def resolve_agent_environment(self, caller_pid: int) -> Mapping[str, str]:
         return await self._starting(environment_origin.resolve_agent_environment, self._home, self._environ, caller_pid)
 
-    async def resolve_restart_environment(self, row: Row, caller_pid: int) -> Mapping[str, str]:
-        """Return the environment for restarting an agent.
+    async def restore_environment(
+        self, managed: ManagedTerminal, caller_pid: int = 0, *, by_user: bool = False
+    ) -> RestoredEnvironment:
+        """Return the environment that a terminal's agent had, with what is missing from it."""
+        restore = partial(self._environments.restore, managed.row, managed.environ, caller_pid, by_user=by_user)
+        return await self._starting(restore)
 
-        A planned task gets the environment that it was planned with, if the engine restarts it or had stopped it.
-        Any other restart uses the caller's.
-        """
-        is_engine_restart = not caller_pid
-        was_stopped_by_engine = bool(row.last_session)
-        if is_engine_restart or was_stopped_by_engine:
-            find = partial(planned_environment.find_for_terminal, self._home, self._environ, row.id)
-            planned = await self._starting(find)
-            if planned:
-                return planned
-        return await self.resolve_agent_environment(caller_pid)
+    async def require_environment(self, managed: ManagedTerminal, caller_pid: int = 0) -> Mapping[str, str]:
+        """Return the environment for a process that works for a terminal's agent. Raises RefusedError."""
+        restored = await self.restore_environment(managed, caller_pid)
+        if obstacle := restored.describe_obstacle():
+            raise RefusedError(f"run {managed.row.label} again first: {obstacle}")
+        return restored.environ
+
+    async def require_conversation_environment(
+        self, agent: str, conversation: str, folder: str, caller_pid: int
+    ) -> Mapping[str, str]:
+        """Return the environment in which the user resumes or forks a past conversation. Raises RefusedError."""
+        running = [managed.environ for managed in self._table.by_id.values()]
+        restore = partial(self._environments.restore_for_conversation, agent, conversation, folder, caller_pid, running)
+        try:
+            restored = await self._starting(restore)
+        except (UnreadableError, OSError) as error:
+            raise RefusedError(f"Its account is not known: {describe_error(error)}") from error
+        # The user has chosen this conversation from a shell in its project, so that shell's new values are meant.
+        if obstacle := restored._replace(replaced=()).describe_obstacle():
+            advice = ". Export that in the project's folder, and try again from there" if restored.missing else ""
+            raise RefusedError(f"Not resumed: {obstacle}{advice}")
+        return restored.environ
+
+    def hold(self, managed: ManagedTerminal, obstacle: str) -> TerminalRequestRefused:
+        """Leave an agent to the user, because it could come back with another account."""
+        reason = f"held: {obstacle}"
+        now = self._home.clock.now()
+        self._table.update(
+            managed, phase=TerminalPhase.TERMINAL, is_held=True, ended_at=now, crashed=False, last_session=None
+        )
+        self.record_terminal_error(managed, reason)
+        return TerminalRequestRefused("capsule_spawn_failed", f"agent '{managed.row.slug}' is {reason}")
 
     async def read_shell(self, environ: Mapping[str, str], row: Row | NewTerminalSpec) -> agent_shell.AgentShell:
         return await self._starting(agent_shell.read_for_terminal, self._home, environ, row)
 
     async def start_capsule(
-        self, managed: ManagedTerminal, *, resumes: bool, shell: agent_shell.AgentShell | None = None
+        self,
+        managed: ManagedTerminal,
+        *,
+        resumes: bool,
+        shell: agent_shell.AgentShell | None = None,
+        is_chosen: bool = False,
     ) -> TerminalRequestRefused | None:
         """Start the process that owns an agent's terminal, and return the error if that fails.
 
-        The caller holds the terminal's lock.
+        The caller holds the terminal's lock. With `is_chosen`, the user has chosen this environment, and later starts
+        must match it.
         """
         row = managed.row
-        self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="", last_session=None)
+        self._table.update(managed, phase=TerminalPhase.STARTING, activation_error="", is_held=False, last_session=None)
         run = generate_run_id(self._home.clock.now(), secrets.token_bytes(10))
         columns, lines = capsule_start.choose_initial_terminal_size(managed.size)
         if not managed.environ:
-            managed.environ = await self.resolve_restart_environment(row, caller_pid=0)
+            restored = await self.restore_environment(managed)
+            if obstacle := restored.describe_obstacle():
+                return self.hold(managed, obstacle)
+            managed.environ = restored.environ
         if shell is None:
             shell = await self.read_shell(managed.environ, row)
         self._table.update(managed, notes=shell.notes)
@@ -149,7 +186,7 @@ class CapsuleManager:
                 run=run,
                 root=row.cwd,
                 argv=prepared.argv,
-                environ=prepared.environ,
+                environ=mark_additions(prepared.environ, shell.variables.environ),
                 columns=columns,
                 lines=lines,
                 resumes=resumes,
@@ -171,7 +208,17 @@ class CapsuleManager:
         managed.failures = 0
         await self._fetch_status_and_update_terminal(managed)
         managed.poll_now.set()
+        if is_chosen:  # after the start, which need not wait for the user's shell once more
+            await self._record_environment(row, self._environments.record, shell.variables.environ)
         return None
+
+    async def _record_environment(
+        self, row: Row, record: Callable[[Row, Mapping[str, str]], None], environ: Mapping[str, str]
+    ) -> None:
+        try:
+            await self._starting(record, row, environ)
+        except OSError as error:
+            self._log(f"agent '{row.slug}': its account could not be recorded: {describe_error(error)}", False)
 
     # -- monitoring ----------------------------------------------------------------------------------------------------
 
@@ -200,14 +247,16 @@ class CapsuleManager:
                     managed.environ = await self._blocking(
                         environment_origin.read_capsule_environment, self._environ, managed.status.pid
                     )
+                    await self._record_environment(managed.row, self._environments.record_if_unknown, managed.environ)
                 return
             must_not_restart = await self._update_phase_from_run_record(managed)
             if must_not_restart:
                 return
             # The capsule is gone, and recorded no exit.
             if managed.client is None and managed.row.phase is not TerminalPhase.FOREIGN:
-                self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
                 await self.start_capsule(managed, resumes=True)
+                if not managed.row.is_held:
+                    self._log(f"agent '{managed.row.slug}' stopped responding and was resumed", True)
 
     def record_terminal_error(self, managed: ManagedTerminal, message: str) -> None:
         """Store an error on the terminal and log it, unless it repeats the previous error."""
@@ -368,6 +417,7 @@ class CapsuleManager:
             phase=TerminalPhase.ENDED,
             ended=description,
             activation_error="",
+            is_held=False,
             ended_at=record.ended,
             crashed=crashed,
         )
@@ -453,7 +503,7 @@ class CapsuleManager:
         if error:
             managed.poll_now.set()
             return error
-        self._table.update(managed, phase=TerminalPhase.ENDED, ended=reason)
+        self._table.update(managed, phase=TerminalPhase.ENDED, ended=reason, activation_error="", is_held=False)
         return ""
 
     async def _check_for_capsule_exit(self, managed: ManagedTerminal) -> bool:

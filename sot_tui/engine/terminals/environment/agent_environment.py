@@ -7,6 +7,7 @@ sockets and secrets, and sot-tui's per-process variables.
 from __future__ import annotations
 
 import os
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -16,7 +17,7 @@ from sot_tui.base import paths
 from sot_tui.base.program import install_folder as commands_folder
 from sot_tui.engine.terminals.environment.agent_accounts import choose_account
 from sot_tui.work import project_environment
-from sot_tui.work.shell.running import COMMANDS_VARIABLE, NO_TMUX_SERVER
+from sot_tui.work.shell.running import COMMANDS_VARIABLE, NEW_VARIABLE, NO_TMUX_SERVER
 from sot_tui.work.working_copy.build_folders import drop_worktree_builds
 from sot_tui.work.working_copy.environment import WORKTREE_VARIABLES, count_own_path_entries
 
@@ -57,6 +58,7 @@ _NEVER_INHERITED = frozenset(
         "LINES",
         "PYTHONHOME",  # it would break our hooks
         COMMANDS_VARIABLE,
+        NEW_VARIABLE,
     }
 )
 
@@ -78,6 +80,21 @@ _SHARED_SOT_VARIABLES = frozenset(
     }
 )
 """The `SOT_*` variables shared by all sessions on this machine. All others are specific to one process."""
+
+_SESSION_VARIABLES = (
+    r"_|BASH_FUNC_|(?:SOT|XDG|DBUS|SSH|GPG|LC|GNOME|GTK|GDK|GDM|GIO|GJS|QT|KDE|KONSOLE|VSCODE|ZED|WARP|ZELLIJ|TMUX|MOSH"
+    r"|WSL2?|WT|TILIX|ATUIN|P9K|PULSE"
+    r"|DIRENV|MISE|NVM|FNM|CONDA|XPC|SYSTEMD|MEMORY_PRESSURE|HYPRLAND|XCURSOR|DESKTOP|MOTD|PAM|IM_CONFIG|VIRTUAL_ENV)_"
+    r"|.*TERM|(?:PATH|HOME|USER|USERNAME|LOGNAME|SHELL|PWD|OLDPWD|SHLVL|LANG|LANGUAGE|MAIL|TMPDIR|PS1|ZELLIJ|GDMSESSION"
+    r"|(?:WAYLAND_)?DISPLAY|XAUTHORITY|XMODIFIERS|SESSION_MANAGER|WINDOWPATH|MANAGERPID|COMMAND_MODE|SWAYSOCK|I3SOCK"
+    r"|(?:USER_)?ZDOTDIR|WSLENV|SECURITYSESSIONID|LaunchInstanceID"
+    r"|GIT_ASKPASS|BROWSER|CHROME_DESKTOP|ORIGINAL_XDG_\w+|\w+_(?:SESSION_ID|SESSION_KEY|PID|TTY|WINDOW|SSE_PORT))$"
+)
+"""These describe a login, a terminal or a shell's state."""
+_ACCOUNT_VARIABLES = (
+    r"(?:ANTHROPIC|OPENAI|AZURE|AWS|GOOGLE|GEMINI|CLAUDE_CODE_USE|COPILOT_PROVIDER)_"
+    r"|(?:\w+_)?(?:KEY|TOKEN|SECRET|PASSWORD|BASE_URL|API_BASE|ENDPOINT|(?i:proxy))$"
+)
 
 _TERMINAL = {"TERM": "xterm-256color", "COLORTERM": "truecolor"}
 """The terminal type that a capsule emulates."""
@@ -156,6 +173,15 @@ def build_environment(
 def get_address_file_path(engine_info: EngineLocations, row_id: str) -> str:
     """Return the path of the file that stores an agent's mail address (the identity file)."""
     return f"{engine_info.home}/self/{engine_info.host}__{row_id}.txt"
+
+
+def is_user_variable(name: str) -> bool:
+    """Return whether a variable is the user's choice, and not part of their login or terminal."""
+    return is_inherited_variable(name) and not re.match(_SESSION_VARIABLES, name)
+
+
+def may_choose_account(name: str) -> bool:
+    return is_user_variable(name) and bool(re.match(_ACCOUNT_VARIABLES, name))
 
 
 def is_inherited_variable(name: str) -> bool:

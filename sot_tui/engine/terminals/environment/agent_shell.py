@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.text import sanitize_line
-from sot_tui.work.project_environment import find_checkout_above
+from sot_tui.engine.terminals.environment.agent_environment import may_choose_account
+from sot_tui.work.project_environment import find_checkout_above, is_set_by, list_exports_of_other_project
 from sot_tui.work.shell import agent_call, variables
 from sot_tui.work.shell.running import UserShell
 from sot_tui.work.working_copy.environment import find_working_copy
+from sot_tui.work.worktrees import join_names_with_limit
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -76,6 +78,8 @@ def read_agent_shell(
         shell_vars = variables.read_shell_variables(environ, folder, top, name)
     _keep_agents_on_path(definitions, shell_vars.environ, environ.get("PATH", ""))
     notes = [*shell_vars.notes, *variables.list_unmet_wishes(shell_vars.environ, folder, top)]
+    if withheld := _list_withheld_exports(environ, shell_vars.environ, top):
+        notes.append(f"Exported in another project, so not passed on: {join_names_with_limit(withheld, 4)}")
     call = agent_call.AgentCall(shell_vars.environ)
     try:
         if shell_vars.definition:
@@ -87,6 +91,16 @@ def read_agent_shell(
         call = call._replace(environ=shell_vars.environ | account)
     failure = "".join(shell_vars.notes) if UserShell(shell_vars.environ).is_supported else ""
     return AgentShell(shell_vars._replace(notes=tuple(notes)), call, failure, environ.get("PATH", ""))
+
+
+def _list_withheld_exports(caller_env: Mapping[str, str], project_env: Mapping[str, str], top: str) -> list[str]:
+    """Return what the user has exported by hand in another project, and might expect the agent to have."""
+    return [
+        name
+        for name in list_exports_of_other_project(caller_env, top)
+        if not is_set_by(caller_env, name)
+        and (name not in project_env or (may_choose_account(name) and project_env[name] != caller_env[name]))
+    ]
 
 
 def _keep_agents_on_path(definitions: Mapping[str, AgentDefinition], environ: dict[str, str], caller_path: str) -> None:

@@ -8,12 +8,12 @@ sent, logged or stored. `agent_shell` adds what the shell has in the project's f
 from __future__ import annotations
 
 import os
-import re
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.base import paths, processes, runner
 from sot_tui.caller import user_check
+from sot_tui.engine.terminals.environment.agent_environment import is_user_variable
 from sot_tui.setup.services import LAUNCHD_LABEL
 from sot_tui.work.shell import running, variables
 
@@ -24,13 +24,6 @@ if TYPE_CHECKING:
 
 COMMAND_TIMEOUT_SECS = 4.0
 """How long tmux may take to answer."""
-_SESSION_VARIABLES = (
-    r"_|BASH_FUNC_|(?:SOT|XDG|DBUS|SSH|GPG|LC|GNOME|GTK|GDM|GIO|GJS|QT|KDE|KONSOLE|VSCODE|ZED|WARP|ZELLIJ|TMUX|MOSH|WSL2?"
-    r"|DIRENV|MISE|NVM|FNM|CONDA|XPC|SYSTEMD|MEMORY_PRESSURE|HYPRLAND|XCURSOR|DESKTOP|MOTD|PAM|IM_CONFIG|VIRTUAL_ENV)_"
-    r"|.*TERM|(?:PATH|HOME|USER|USERNAME|LOGNAME|SHELL|PWD|OLDPWD|SHLVL|LANG|LANGUAGE|MAIL|TMPDIR|PS1|ZELLIJ|GDMSESSION"
-    r"|(?:WAYLAND_)?DISPLAY|XAUTHORITY|XMODIFIERS|SESSION_MANAGER|WINDOWPATH|MANAGERPID|COMMAND_MODE|SWAYSOCK|I3SOCK"
-    r"|GIT_ASKPASS|BROWSER|CHROME_DESKTOP|ORIGINAL_XDG_\w+|\w+_(?:SESSION_ID|SESSION_KEY|PID|TTY|WINDOW|SSE_PORT))$"
-)
 _SET_BY_AGENTS = user_check.AGENT_VARIABLES - {processes.ROW_VARIABLE}
 
 
@@ -53,9 +46,20 @@ def resolve_agent_environment(home: CommHome, engine_env: Mapping[str, str], cal
     return _override_with_engine_variables(resolved, engine_env, fixed)
 
 
-def is_session_variable(name: str) -> bool:
-    """Return whether a variable describes a login, a terminal or a shell's state, and not what the user chose."""
-    return bool(re.match(_SESSION_VARIABLES, name))
+def mark_exports(pid: int, environ: Mapping[str, str]) -> dict[str, str]:
+    """Return a process's environment, with a list of what its parent has exported, if that is the user's shell.
+
+    The kernel shows a shell's environment as it was at its start, so whatever differs from that was set later.
+    """
+    parent = next(processes.iter_ancestors(pid), 0)
+    argv = processes.read_arguments_or_process_name(parent) if parent else []
+    # Only a shell that we can ask gets the variables of its start-up files back in another project.
+    if not (catalog.is_interactive_shell(argv) and running.UserShell(environ).is_supported):
+        return dict(environ)
+    inherited = processes.read_environment(parent) or {}
+    names = {name for name in filter(is_user_variable, environ) if environ[name] != inherited.get(name)}
+    names.update(environ.get(running.EXPORTS_VARIABLE, "").split())
+    return {**environ, running.EXPORTS_VARIABLE: " ".join(sorted(names))}
 
 
 def continue_in_session(start_env: Mapping[str, str], caller_env: Mapping[str, str]) -> dict[str, str]:
@@ -96,7 +100,7 @@ def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> 
     if not _has_same_home_folder(resolved, engine_env):
         return {}
     if _SET_BY_AGENTS.isdisjoint(resolved):
-        return resolved | variables.identify_parent_shell(caller_pid, resolved)
+        return mark_exports(caller_pid, resolved) | variables.identify_parent_shell(caller_pid, resolved)
     ancestor_envs = (processes.read_environment(pid) or {} for pid in processes.iter_ancestors(caller_pid))
     return next(
         (env for env in ancestor_envs if _SET_BY_AGENTS.isdisjoint(env) and _has_same_home_folder(env, engine_env)),
@@ -106,10 +110,10 @@ def _read_caller_environment(engine_env: Mapping[str, str], caller_pid: int) -> 
 
 def _mark_own_environment(engine_env: Mapping[str, str]) -> dict[str, str]:
     """Return the engine's environment, with the shell that started it: a dashboard that hosts it may have one."""
-    environ = dict(engine_env)
-    if _has_same_home_folder(processes.read_environment(os.getpid()) or {}, engine_env):
-        environ.update(variables.identify_parent_shell(os.getpid(), engine_env))
-    return environ
+    pid = os.getpid()
+    if not _has_same_home_folder(processes.read_environment(pid) or {}, engine_env):
+        return dict(engine_env)
+    return mark_exports(pid, engine_env) | variables.identify_parent_shell(pid, engine_env)
 
 
 def _has_same_home_folder(resolved: Mapping[str, str], engine_env: Mapping[str, str]) -> bool:
