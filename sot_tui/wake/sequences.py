@@ -15,7 +15,17 @@ from sot_tui.agents.report import PROGRESS, REPORT, TITLE
 from sot_tui.wake import passthrough
 from sot_tui.wake.attributes import SGR_PATTERN, apply_sgr_to_style
 from sot_tui.wake.buffer.input_start import LineBeforeInput
-from sot_tui.wake.buffer.movements import CURSOR, CURSOR_KEYS, INSERT, KEYPAD, NEWLINE, ORIGIN, WRAP
+from sot_tui.wake.buffer.movements import (
+    ALTERNATE_MODES,
+    CURSOR,
+    CURSOR_KEYS,
+    INSERT,
+    KEYPAD,
+    MOUSE_MODES,
+    NEWLINE,
+    ORIGIN,
+    WRAP,
+)
 from sot_tui.wake.default_colours import DARK, THEME_UPDATES, format_x11_colour
 
 if TYPE_CHECKING:
@@ -32,12 +42,10 @@ PASTE = 2004
 SYNCHRONIZED = 2026
 """Mode: synchronized output. The frame is incomplete until the mode is reset."""
 
-_MOUSE = frozenset({9, 1000, 1001, 1002, 1003})
 _FLAGS = frozenset({CURSOR_KEYS, 5, 12, KEYPAD, FOCUS, 1005, MOUSE_SGR, 1007, 1015, PASTE, THEME_UPDATES, WRAP, CURSOR})
 """The private modes that are only recorded, and need no other handling."""
-_SUPPORTED_MODES = (_FLAGS | _MOUSE | {ORIGIN}) - {5, 12, 1001, 1005, 1007, 1015}
+_SUPPORTED_MODES = (_FLAGS | MOUSE_MODES | {ORIGIN}) - {5, 12, 1001, 1005, 1007, 1015}
 """The modes that DECRQM reports as supported. This excludes input encodings that we never send."""
-_ALTERNATE = frozenset({47, 1047, 1049})
 
 _DEVICE_ATTRIBUTES = "\x1b[?62;22c"
 """The reply to DA1: a VT220 with colour, as when the recordings were made."""
@@ -342,12 +350,12 @@ class SequenceInterpreter:
             self._record_mode(number, is_on=is_on)
         elif number == SYNCHRONIZED:
             self._set_synchronized_output(is_on=is_on)
-        elif number in _MOUSE:
+        elif number in MOUSE_MODES:
             # The mouse modes exclude each other.
-            grid.modes -= _MOUSE
+            grid.modes -= MOUSE_MODES
             if is_on:
                 grid.modes.add(number)
-        elif number in _ALTERNATE:
+        elif number in ALTERNATE_MODES:
             grid.switch_alternate_screen(to_alternate=is_on, with_cursor=number == 1049)
         elif number == 1048 and is_on:
             grid.save_cursor()
@@ -380,7 +388,7 @@ class SequenceInterpreter:
         """Return a mode's status for a DECRQM reply: 1 set, 2 reset, 0 unknown."""
         if number == SYNCHRONIZED:
             return 2 if self._frame_started_at is None else 1
-        if number in _ALTERNATE:
+        if number in ALTERNATE_MODES:
             return 2 if self._grid.main_rows is None else 1
         if number in _SUPPORTED_MODES:
             return 1 if number in self._grid.modes else 2

@@ -10,7 +10,7 @@ limits. It does no I/O: the process that owns the agent's pseudo-terminal passes
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.wake.buffer.grid import ScreenGrid
 from sot_tui.wake.buffer.movements import CURSOR
@@ -18,6 +18,9 @@ from sot_tui.wake.buffer.screen_rows import history_entry_to_row, resize_row
 from sot_tui.wake.cells import Cell, CellPalette
 from sot_tui.wake.sequences import NON_DRAWING_SEQUENCE, SequenceInterpreter
 from sot_tui.wake.tokens import OutputTokenizer
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 __all__ = ["Cell", "ScreenSnapshot", "TerminalEmulator"]
 
@@ -104,6 +107,11 @@ class TerminalEmulator(SequenceInterpreter):
         """Resize the terminal. An unfinished synchronized frame is shown as it is, since the program will redraw."""
         self._grid.resize(lines, columns)
         self._frame_started_at = None
+        self._is_dirty = True
+
+    def change_grid(self, change: Callable[[ScreenGrid], None]) -> None:
+        """Apply a change that does not come from the program's output."""
+        change(self._grid)
         self._is_dirty = True
 
     # -- called by readers of the screen -------------------------------------------------------------------------------

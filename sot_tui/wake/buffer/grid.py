@@ -469,7 +469,7 @@ class ScreenGrid(CursorMovements):
         """Switch to a blank alternate screen, or back to the main screen as it was left (modes 47, 1047, 1049)."""
         if to_alternate and self.main_rows is None:
             if with_cursor:
-                self._main_cursor = self._snapshot_cursor_state()
+                self._main_cursor = self.snapshot_cursor_state()
             self.main_rows = self.rows
             self._main_position = (self.cursor.x, self.cursor.y)
             self.rows = self._create_blank_rows(self.lines, BLANK)
@@ -477,7 +477,13 @@ class ScreenGrid(CursorMovements):
             if self.main_rows is not None:
                 self._restore_main_rows(self.main_rows)
             if with_cursor and self._main_cursor:
-                self._apply_saved_cursor(self._main_cursor)
+                self.apply_saved_cursor(self._main_cursor)
+
+    def return_to_main_screen(self) -> None:
+        """Leave the alternate screen with the cursor where it was before, whichever mode entered that screen."""
+        x, y = self._main_position
+        self._main_cursor = SavedCursor(x, y, self.palette.plain, (False, False), shifted=False, is_origin=False)
+        self.switch_alternate_screen(to_alternate=False, with_cursor=True)
 
     def _restore_main_rows(self, rows: list[GridRow]) -> None:
         if (len(rows), len(rows[0].cells)) != (self.lines, self.columns):

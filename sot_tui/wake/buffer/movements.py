@@ -28,6 +28,8 @@ INSERT = -4
 """ANSI mode: new text shifts existing text to the right."""
 NEWLINE = -20
 """ANSI mode: a line feed also does a carriage return."""
+MOUSE_MODES = frozenset({9, 1000, 1001, 1002, 1003})
+ALTERNATE_MODES = frozenset({47, 1047, 1049})
 
 
 class SavedCursor(NamedTuple):
@@ -51,6 +53,16 @@ class CursorMovements(Screen):
     _saved: SavedCursor | None
     _shifted: bool
     _line_drawing: list[bool]
+
+    @property
+    def scroll_region(self) -> tuple[int, int] | None:
+        """The top and bottom row, or None for the whole screen. Setting it does not move the cursor."""
+        region = (self._top, self._bottom)
+        return None if region == (0, self.lines - 1) else region
+
+    @scroll_region.setter
+    def scroll_region(self, region: tuple[int, int] | None) -> None:
+        self._top, self._bottom = region if region and region[1] < self.lines else (0, self.lines - 1)
 
     def set_margins(self, top: int | None = None, bottom: int | None = None) -> None:
         """Set the scroll region (DECSTBM) and home the cursor. A region of fewer than two rows is ignored."""
@@ -136,9 +148,9 @@ class CursorMovements(Screen):
 
     def save_cursor(self) -> None:
         """Save the cursor's position, style and character sets (DECSC)."""
-        self._saved = self._snapshot_cursor_state()
+        self._saved = self.snapshot_cursor_state()
 
-    def _snapshot_cursor_state(self) -> SavedCursor:
+    def snapshot_cursor_state(self) -> SavedCursor:
         first, second = self._line_drawing
         return SavedCursor(
             self.cursor.x, self.cursor.y, self.style, (first, second), self._shifted, ORIGIN in self.modes
@@ -147,9 +159,9 @@ class CursorMovements(Screen):
     def restore_cursor(self) -> None:
         """Restore the saved cursor (DECRC). If none was saved, home the cursor and reset its style."""
         home = SavedCursor(x=0, y=0, style=self.palette.plain, charsets=(False, False), shifted=False, is_origin=False)
-        self._apply_saved_cursor(self._saved or home)
+        self.apply_saved_cursor(self._saved or home)
 
-    def _apply_saved_cursor(self, saved: SavedCursor) -> None:
+    def apply_saved_cursor(self, saved: SavedCursor) -> None:
         self.cursor.x = min(saved.x, self.columns - 1)
         self.cursor.y = min(saved.y, self.lines - 1)
         self.style = saved.style

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.engine.terminals.capsule.foreground import ForegroundJobTracker
 from sot_tui.engine.terminals.capsule.input_watch import InputWatch
+from sot_tui.engine.terminals.capsule.shell_modes import ShellModeKeeper
 from sot_tui.engine.terminals.resume.agent_watch import AgentSettingsRecorder, SuspendedAgentResumer
 
 if TYPE_CHECKING:
@@ -54,6 +55,7 @@ class AgentRun:
         self.foreground = ForegroundJobTracker(clock, child, record.argv)
         self.input_watch = InputWatch(clock, child)
         self.suspend_guard = SuspendedAgentResumer(child)
+        self._shell_modes = ShellModeKeeper(clock, child, emulation)
         self._settings = AgentSettingsRecorder(run_writer.disk, run_writer.row)
         self.size = size
         """The terminal's columns and lines. The emulator resizes once it has processed the output up to that point."""
@@ -181,6 +183,8 @@ class AgentRun:
         (`unseen`) and the output does nothing but draw on the screen.
         """
         data = self.child.read_available_output(once=unseen)
+        if data is not None:
+            data = self._shell_modes.follow_foreground(data)
         now = self.clock.monotonic()
         if data is None:
             self._hung_up = True
@@ -200,13 +204,15 @@ class AgentRun:
     def feed_emulator_and_check_exit(self) -> None:
         """Do the work that is due: feed the emulator, send stop signals, and detect and record the agent's exit."""
         now = self.clock.monotonic()
+        is_poll_due = self.foreground.due is not None and now >= self.foreground.due
+        if is_poll_due and self._is_ready and self.should_read_output:
+            self.read_output()  # this also notices a job that starts or ends in silence
         if self.emulation.has_queued_output:
             self.child.send_terminal_query_reply(self.emulation.process_queued_output_batch(now))
         # The emulator was replaced after an error, and has lost the screen.
         if self.emulation.error_count != self._emulator_errors:
             self._emulator_errors = self.emulation.error_count
             self.child.request_redraw()
-        is_poll_due = self.foreground.due is not None and now >= self.foreground.due
         self.foreground.update_foreground_status(self.emulation.take_title_and_status_reports())
         if is_poll_due:
             self._settings.record_from_screen(self.foreground.signs.program, self.get_screen_snapshot)

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sot_tui.engine.terminals.capsule.capsule_protocol import CellRow
+    from sot_tui.wake.buffer.grid import ScreenGrid
 
 
 LAG_LIMIT = 1 << 18
@@ -54,7 +55,7 @@ class QueuedEmulator:
         self._make = make
         self._size = (columns, lines)
         self._model = make(columns, lines, HISTORY_LINES)
-        self._queue: deque[bytes | tuple[int, int]] = deque()
+        self._queue: deque[bytes | tuple[int, int] | Callable[[ScreenGrid], None]] = deque()
         self._deferred: list[tuple[bytes, float]] = []
         self.colours = DARK
         self.lag = 0
@@ -76,6 +77,10 @@ class QueuedEmulator:
     def enqueue_output(self, data: bytes) -> None:
         self._queue.append(data)
         self.lag += len(data)
+
+    def enqueue_change(self, change: Callable[[ScreenGrid], None]) -> None:
+        """Queue a change of the screen, so that it applies at the right position in the output."""
+        self._queue.append(change)
 
     def try_to_defer_output(self, data: bytes, now: float) -> bool:
         """Hold back output until `feed_deferred_output` is called, and return whether it was held back.
@@ -115,6 +120,9 @@ class QueuedEmulator:
             if isinstance(item, tuple):  # a resize
                 self._size = item
                 self._call_emulator_resetting_on_error(partial(self._model.resize, *item), None)
+                continue
+            if not isinstance(item, bytes):
+                self._call_emulator_resetting_on_error(partial(self._model.change_grid, item), None)
                 continue
             if len(item) > remaining:
                 self._queue.appendleft(item[remaining:])

@@ -128,7 +128,7 @@ class ForegroundJobTracker:
                 self._job_status = {
                     group: status
                     for group, status in self._job_status.items()
-                    if group == job or _process_group_exists(group)
+                    if group == job or shell_jobs.process_group_exists(group)
                 }
         program = catalog.program_name_from_argv(argv)[:NAME_LIMIT]
         at_prompt = catalog.is_interactive_shell(argv)
@@ -161,11 +161,3 @@ def _find_agent_pid(job: int) -> int:
             return pid
         pids.extend(processes.list_children(pid))
     return 0
-
-
-def _process_group_exists(group: int) -> bool:
-    try:
-        os.killpg(group, 0)
-    except OSError:
-        return False
-    return True

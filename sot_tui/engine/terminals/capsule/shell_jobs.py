@@ -41,3 +41,11 @@ def format_command(argv: Sequence[str]) -> str:
     # A program such as npm puts its whole command line into its first argument.
     program = os.path.basename(argv[0]) if os.path.isabs(argv[0]) else argv[0]
     return sanitize_line(" ".join((program, *argv[1:])), _COMMAND_CHARS)
+
+
+def process_group_exists(group: int) -> bool:
+    try:
+        os.killpg(group, 0)
+    except OSError:
+        return False
+    return True
