@@ -269,7 +269,7 @@ def play_role(agent: SimulatedClaude, role: Role) -> None:
 def main() -> None:
     """Play the part that goes with the working folder, if there is one, and then wait for tasks."""
     session_ids = [value for option, value in pairwise(sys.argv) if option in {"--session-id", "--resume"}]
-    session_id = session_ids[-1] if session_ids and "--fork-session" not in sys.argv else ""
+    session_id = session_ids[-1] if session_ids else ""
     agent = SimulatedClaude(Path(sys.argv[1]), session_id)
     agent.greet()
     run_sot_tui("join")  # a real agent's start hook does that

@@ -21,6 +21,7 @@ TABLE = AgentDefinition(
     new=("--session-id", "{id}"),
     resume=("--resume", "{id}"),
     fork=("--resume", "{id}", "--fork-session"),
+    saves_fork_late=True,
     # The survey could be mistaken for a dialog, and one key in the agent view moves the conversation out of its row.
     environment=(("CLAUDE_CODE_DISABLE_FEEDBACK_SURVEY", "1"), ("CLAUDE_CODE_DISABLE_AGENT_VIEW", "1")),
     folder="~/.claude",

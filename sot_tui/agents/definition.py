@@ -274,6 +274,8 @@ class AgentDefinition(NamedTuple):
     """The protocol itself defines this agent's free prompt, and has the daemon record its dialogs."""
     loads_conversation_late: bool = False
     """When it is resumed, it takes prompts before it has its conversation. It writes to its log once it has."""
+    saves_fork_late: bool = False
+    """It saves a fork only at its first prompt. `fork` also takes a transcript's path, and `new` names the fork."""
     reports_done: bool = False
     """The agent's status reports distinguish a finished turn from an idle prompt."""
 

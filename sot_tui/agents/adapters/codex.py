@@ -81,6 +81,11 @@ class CodexAdapter(AgentAdapter):
             raise RefusedError("it no longer obeys -c, so it cannot be started or review from here. Upgrade sot-tui")
         return "it still obeys -c"
 
+    def create_fork(self, argv: Argv, environ: Mapping[str, str], folder: str, conversation: str) -> str:
+        from sot_tui.agents.doors import codex_fork
+
+        return codex_fork.fork_thread(argv, environ, folder, conversation)
+
     def has_folder_option(self, arguments: Sequence[str]) -> bool:
         return any(argument.startswith(("-C", "--cd")) for argument in arguments)
 

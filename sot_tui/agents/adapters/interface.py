@@ -168,6 +168,13 @@ class AgentAdapter:
         """Try the deprecated options that we still need, and describe the result. Raises RefusedError or OSError."""
         return ""
 
+    def create_fork(self, argv: Argv, environ: Mapping[str, str], folder: str, conversation: str) -> str:
+        """Fork a conversation for work in `folder`, and return the fork's id, or "" if the agent forks at its start.
+
+        `argv` is the agent's command line. Raises AgentUnavailable and OSError.
+        """
+        return ""
+
     def has_folder_option(self, arguments: Sequence[str]) -> bool:
         """Return whether the user's arguments name the folder that the agent works in."""
         return False

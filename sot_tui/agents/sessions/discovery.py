@@ -466,8 +466,7 @@ class SessionScanner:
             if processes.read_cwd(pid) == session.folder
         }
         free = [pid for terminal, pid in pid_by_terminal.items() if terminal not in taken_terminals]
-        # A client that names a socket belongs to a private server.
-        return [pid for pid in free if not codex.SERVER.find_socket(processes.read_arguments_or_process_name(pid))]
+        return [pid for pid in free if _uses_shared_codex_server(processes.read_arguments_or_process_name(pid))]
 
     # Finding config folders.
 
@@ -544,9 +543,7 @@ class SessionScanner:
         if definition is None:
             return None
         variables = processes.read_selected_env_vars(pid, ("HOME", definition.folder_variable))
-        if variables is processes.UNKNOWN:  # its sessions can still be found if it uses the default folder
-            variables = {} if processes.is_owned_by_other_os_user(pid) else {"HOME": paths.home_folder(self._environ)}
-        if variables.get("HOME") != paths.home_folder(self._environ):
+        if variables is processes.UNKNOWN or variables.get("HOME") != paths.home_folder(self._environ):
             return None
         # The folder variable may hold a path that is relative to the process's working folder.
         working_folder = processes.read_cwd(pid) or ""
@@ -557,6 +554,11 @@ class SessionScanner:
 def _is_shared_codex_server(argv: Sequence[str]) -> bool:
     """Return whether a command line is that of the shared Codex server. Only a private server names a socket."""
     return codex.SERVER.command in argv and not codex.SERVER.find_socket(argv)
+
+
+def _uses_shared_codex_server(argv: Sequence[str]) -> bool:
+    """Return whether a Codex client neither names a private server's socket nor runs without a server."""
+    return not codex.SERVER.find_socket(argv) and set(argv).isdisjoint(codex.TABLE.serverless)
 
 
 def _find_private_codex_servers(pids: Iterable[int]) -> dict[str, int]:

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from sot_tui.agents.definition import AgentDefinition
+    from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
     from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
@@ -36,6 +37,8 @@ TABLES = {definition.key: definition for definition in (gemini.TABLE, pi.TABLE, 
 _VARIABLES = ("HOME", "XDG_DATA_HOME", "OPENCODE_DB", "PI_CODING_AGENT_DIR", "PI_CODING_AGENT_SESSION_DIR")
 _START_SECS = 60.0
 """A conversation created this soon after a process started is taken to be that process's first."""
+_REPORT_SECS = 5.0
+"""How far apart an agent's log and its terminal may date the same event."""
 _GEMINI_CALLS_SECS = 1.0
 """Gemini CLI logs a message's tool calls shortly after the message, which looks like a final answer until then."""
 _SESSIONS = """SELECT id, time_created, max(time_updated, ifnull(time_busy, 0), ifnull(time_idle, 0)) AS written, title
@@ -146,6 +149,15 @@ def match_conversations_to_processes(
                 if agent_process not in alive
             }
     return owned
+
+
+def is_shown_by_terminal(session: Session, shown: StatusReport) -> bool:
+    """Return whether a terminal's own status, `shown`, changed when the session's last turn began or ended.
+
+    A conversation that does not pass may be that of a process in the same folder which has exited, or was headless.
+    """
+    logged = (session.turn_started, session.report.since)
+    return bool(shown.since) and any(abs(shown.since - moment) <= _REPORT_SECS for moment in logged)
 
 
 class InferredSessionReader:

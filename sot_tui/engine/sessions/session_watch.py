@@ -258,8 +258,9 @@ class SessionWatcher:
         agent = fleet.rows[session.row].agent
         core = self._core
         if session.agent in inferred_sessions.TABLES:
-            # Their conversation is found when the run ends. That evidence is better, unless the folder is shared.
-            return agent == session.agent and fleet.rows[session.row].is_shared
+            return agent == session.agent and inferred_sessions.is_shown_by_terminal(
+                session, fleet.rows[session.row].report
+            )
         if agent in catalog.BUILT_IN:
             return agent == session.agent
         if session.row in self._row_conversations:

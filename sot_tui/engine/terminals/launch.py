@@ -38,7 +38,7 @@ from sot_tui.engine.terminals.environment.agent_environment import (
     build_environment,
     get_helper_scripts_folder,
 )
-from sot_tui.engine.terminals.resume import resuming
+from sot_tui.engine.terminals.resume import forks, resuming
 from sot_tui.hooks import install_targets, row_setup, task_briefing
 from sot_tui.setup import scripts
 from sot_tui.work import earlier_changes, project_environment
@@ -111,7 +111,6 @@ def plan_launch(
     row_folder = paths.row_folder(environ, row.id)
     continues = resumes or row.past is not None
     old_conversation = _select_conversation_to_resume(home, row, definition, agent_env, row_folder) if continues else ""
-    forks = row.past is not None and row.past.fork
     extra = arguments.select_arguments_for_restart(definition, row.arguments) if continues else row.arguments
     added = _select_arguments_of_alias(definition, shell.call.arguments, extra, is_first=not continues)
     script = _choose_shell_script(definition, shell, agent_env, row.account)
@@ -124,12 +123,9 @@ def plan_launch(
     if continues and not passes_own_model:  # the agent would refuse a second model
         model = resuming.find_chosen_model(home, row, definition, agent_env, old_conversation, row_folder, extra)
         extra = chosen_model.replace_model(definition, extra, model)
-    selector = _build_conversation_arguments(
-        definition, extra, is_old=bool(old_conversation), resumes=resumes, forks=forks
+    conversation, selector = _choose_conversation_and_arguments(
+        row, definition, agent_env, old_conversation, row_folder, extra, resumes=resumes
     )
-    conversation = old_conversation
-    if not conversation and any("{id}" in word for word in (*definition.start, *selector)):
-        conversation = str(uuid.uuid4())
 
     def fill_argv_placeholders(argv: Argv) -> Argv:
         return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
@@ -175,8 +171,9 @@ def plan_launch(
     if address:
         argv = ("/bin/sh", "-c", _JOIN_FIRST, "sh", f"{engine_info.program}/sot-tui", address, *argv)
     loads_conversation = bool(old_conversation) and definition.loads_conversation_late
-    # The agent chooses the id of a fork itself.
-    return LaunchPlan(argv, agent_env, "" if forks else conversation, agent_argv, loads_conversation, model, briefing)
+    if row.past and row.past.fork and conversation == row.past.id:
+        conversation = ""  # the agent chooses the id of its fork
+    return LaunchPlan(argv, agent_env, conversation, agent_argv, loads_conversation, model, briefing)
 
 
 def _choose_address_to_join(row: Row, definition: AgentDefinition, engine_info: EngineLocations) -> str:
@@ -305,20 +302,37 @@ def _pass_on_trust(row: Row, agent_env: Mapping[str, str]) -> Argv:
     return get_adapter(row.agent).pass_on_trust(agent_env, repository, (root, os.path.realpath(row.cwd)))
 
 
-def _build_conversation_arguments(
-    definition: AgentDefinition, extra: Argv, *, is_old: bool, resumes: bool, forks: bool
-) -> Argv:
-    """Return the command-line arguments that make an agent start, resume or fork a conversation.
+def _choose_conversation_and_arguments(
+    row: Row,
+    definition: AgentDefinition,
+    agent_env: Mapping[str, str],
+    old_id: str,
+    row_folder: str,
+    extra: Argv,
+    *,
+    resumes: bool,
+) -> tuple[str, Argv]:
+    """Return the id that `{id}` stands for, and the arguments that start, resume or fork a conversation."""
+    if row.past and row.past.fork:
+        if definition.saves_fork_late:
+            return str(uuid.uuid4()), forks.build_fork_arguments(definition, old_id)
+        return old_id, definition.fork
+    if old_id:
+        snapshot = forks.find_snapshot(definition, definition.config_folder(agent_env), row_folder, old_id)
+        return old_id, forks.build_fork_arguments(definition, snapshot) if snapshot else definition.resume
+    selector = _build_arguments_without_old_id(definition, extra, resumes=resumes)
+    takes_id = any("{id}" in word for word in (*definition.start, *selector))
+    return str(uuid.uuid4()) if takes_id else "", selector
 
-    For a new conversation, the result is empty if the user's own arguments (`extra`) already choose a conversation or
-    batch mode.
-    """
+
+def _build_arguments_without_old_id(definition: AgentDefinition, extra: Argv, *, resumes: bool) -> Argv:
+    """The result is empty if the user's own arguments (`extra`) already choose a conversation or batch mode."""
     # A custom agent may resume without an id, as with `--continue`.
     needs_no_id = (
         resumes and definition.resume and not any("{id}" in word for word in (*definition.start, *definition.resume))
     )
-    if is_old or needs_no_id:
-        return definition.fork if forks else definition.resume
+    if needs_no_id:
+        return definition.resume
     if arguments.has_option_or_subcommand(
         definition, extra, f"{definition.options.selectors} {definition.options.batch}"
     ):
@@ -388,6 +402,7 @@ def prepare_launch(
             home, catalog.get_agent_definition(row.agent), environ, row.account
         )
     if row.agent != catalog.SHELL.key:
+        launch = _prepare_fork(home, row, launch, paths.row_folder(environ, row.id))
         _store_start(home, row, launch, paths.row_folder(environ, row.id))
     if row.past:
         conversations.store_reported_conversation_id(
@@ -395,6 +410,25 @@ def prepare_launch(
         )
     for_setup = {COMMANDS_VARIABLE: environ.get(COMMANDS_VARIABLE, "")} if prefix else {}
     return replace(launch, argv=(*prefix, *launch.argv), environ=launch.environ | for_setup)
+
+
+def _prepare_fork(home: CommHome, row: Row, launch: LaunchPlan, row_folder: str) -> LaunchPlan:
+    """Give a new fork what it needs to be run again, and drop what an earlier one no longer needs."""
+    definition = catalog.get_agent_definition(row.agent)
+    if not forks.find_snapshot(definition, definition.config_folder(launch.environ), row_folder, launch.conversation):
+        forks.discard_snapshots(home.disk, row_folder, row.agent)
+    if not (row.past and row.past.fork):
+        return launch
+    if definition.saves_fork_late:
+        paths.make_folder(home.disk, row_folder)
+        forks.save_snapshot(home.disk, definition, row.past, row_folder, launch.conversation)
+        return launch
+    unwrapped = launch.argv[launch.argv.index(launch.agent_argv[0]) :]
+    fork = get_adapter(row.agent).create_fork(unwrapped, launch.environ, row.cwd, row.past.id)
+    if not fork:
+        return launch
+    argv = forks.resume_instead_of_forking(definition, launch.argv, row.past.id, fork)
+    return replace(launch, argv=argv, conversation=fork)
 
 
 def _store_start(home: CommHome, row: Row, launch: LaunchPlan, row_folder: str) -> None:

@@ -134,4 +134,4 @@ def test_codex_request_that_cannot_be_shown_can_only_be_refused(method, params, 
 
 @pytest.mark.guard
 def test_prompt_that_looks_like_a_server_setting_is_not_passed_on():
-    assert own_server._extract_codex_config_arguments(("-c", "a=1", "--", "-c", "b=2")) == ["-c", "a=1"]
+    assert own_server.extract_codex_config_arguments(("-c", "a=1", "--", "-c", "b=2")) == ["-c", "a=1"]

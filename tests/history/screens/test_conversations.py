@@ -68,7 +68,10 @@ async def test_resuming_forking_and_replacing_a_conversation_each_start_with_the
         assert "Api-wt-ox-2 " in starts()[1]
         assert "--resume one --fork-session" in starts()[1]
         (fork,) = opened.fleet.rows.keys() - {row}
-        assert "--resume" not in (await opened.engine.run_command(GetResumeCommand(fork))).text
+        fork_id = starts()[1].partition("--session-id ")[2].split()[0]
+        assert (
+            f"--fork-session --session-id {fork_id}" in (await opened.engine.run_command(GetResumeCommand(fork))).text
+        )
 
         for wrong in ("deleted", "*"):
             past = PastConversation(wrong, str(account))

@@ -69,6 +69,10 @@ def test_right_conversation_resumes_if_three_others_share_its_folder(machine, se
     (original,) = machine.home.rglob(f"*{ids['capybara'][0]}.jsonl")
     before = original.read_bytes()
     press("capybara", "F", "\r")
+    unprompted = AgentInRow(machine, machine.ask("workspace.list")["workspaces"][1]["workspace_id"])
+    unprompted.wait_for_text("capybara")
+    machine.run_engine_command("end_row", row=unprompted.id, remove=False)
+    machine.run_engine_command("resume_row", row=unprompted.id)
     row, (copy,) = goes_on(1, "capybara", "fennec")
     assert [copy] not in ids.values()
     assert original.read_bytes() == before

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, chosen_model, conversations, permission_modes, unreported_conversations
@@ -11,6 +12,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.base.errors import UnreadableError
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule import run_folder
+from sot_tui.engine.terminals.resume import forks
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -18,9 +20,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition, Argv
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.terminals.row import Row
-
-_UNFLUSHED_SECS = 60.0
-"""How many seconds at the end of a recording a power failure may lose."""
 
 
 def find_latest_conversation_id(
@@ -34,15 +33,21 @@ def find_latest_conversation_id(
     stored_id = conversations.read_conversation_id(home, row_folder, row.agent)
     moved_folder = conversations.read_stored_agent_config_folder(home, row_folder, row.agent) or folder
     if definition.farewell:  # such an agent never reports a new conversation, so the stored id may be out of date
-        newest = _find_last_run_conversation_id(home, row, definition, agent_env, row_folder)
+        screen = _read_final_screen(home, row_folder)
+        newest = unreported_conversations.find_last_conversation(
+            definition, agent_env, row.cwd, stored_id or "", screen
+        )
         if newest is not None:
             return newest if definition.resume else ""
     if stored_id is None:
+        if not _is_from_format_1(row, definition, row_folder):
+            return ""
         return conversations.find_conversation_for_legacy_row(definition, folder, row.root, row.created)
     if conversations.can_resume_conversation(definition, folder, stored_id):
         return stored_id
     # A wrapper script may have given the last run another config folder.
-    if not conversations.can_resume_conversation(definition, moved_folder, stored_id):
+    is_unsaved_fork = bool(forks.find_snapshot(definition, moved_folder, row_folder, stored_id))
+    if not (is_unsaved_fork or conversations.can_resume_conversation(definition, moved_folder, stored_id)):
         return ""
     conversations.set_config_folder_variable(definition, agent_env, moved_folder)
     return stored_id
@@ -57,7 +62,9 @@ def find_last_permission_mode(
     """
     if not definition.modes:
         return None
-    transcripts = conversations.find_transcript_files(definition, definition.config_folder(agent_env), conversation)
+    folder = definition.config_folder(agent_env)
+    snapshot = forks.find_snapshot(definition, folder, row_folder, conversation) if row_folder else ""
+    transcripts = [snapshot] if snapshot else conversations.find_transcript_files(definition, folder, conversation)
     return permission_modes.find_last_permission_mode(home.disk, definition, transcripts, row_folder)
 
 
@@ -97,26 +104,17 @@ def _has_new_arguments(home: CommHome, row: Row, row_folder: str) -> bool:
     return row.arguments != earlier
 
 
-def _find_last_run_conversation_id(
-    home: CommHome, row: Row, definition: AgentDefinition, agent_env: Mapping[str, str], row_folder: str
-) -> str | None:
-    """Infer the last run's conversation from its final screen and its time span. None means that it is unknown."""
-    record = None
+def _is_from_format_1(row: Row, definition: AgentDefinition, row_folder: str) -> bool:
+    """Return whether a terminal last ran in the first release, and not another agent or none at all."""
+    has_stored_any = any(Path(row_folder).glob(f"{conversations.FILE}.*"))
+    return bool(definition.format_1_prompt and row.run) and not has_stored_any
+
+
+def _read_final_screen(home: CommHome, row_folder: str) -> list[str]:
+    """Return the lines that the last run left on its screen; [] if it was killed with its terminal."""
     screen = None
-    with suppress(UnreadableError):  # fall back to the stored conversation id
+    with suppress(UnreadableError):  # the stored conversation id will do
         run = run_folder.read_current_run_id(home.disk, row_folder)
         if run:
-            record = run_folder.read_run_record(home.disk, row_folder, run)
             screen = last_screen.read_last_screen(home.disk, run_folder.run_folder_path(row_folder, run))
-    if record is None:
-        return None
-    lines = ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []
-    # After a crash no end is recorded. The recording's last write then shows about when the agent stopped.
-    ended = record.ended or home.clock.now()
-    with suppress(OSError):
-        ended = min(
-            ended, home.disk.stat(run_folder.recording_file_path(row_folder, record.run)).st_mtime + _UNFLUSHED_SECS
-        )
-    # In a shared folder, the conversation that was written last may be the other agent's.
-    span = None if row.is_shared else (record.began, ended)
-    return unreported_conversations.find_last_conversation(definition, agent_env, row.cwd, span, lines)
+    return ["".join(cell.data for cell in cells) for cells in screen.rows] if screen else []

@@ -102,14 +102,16 @@ async def test_conversation_is_not_stored_for_a_terminal_that_does_not_own_it(
     assert conversations.read_conversation_id(scene.home, folder, agent) == result
 
 
-async def test_inferred_conversation_is_stored_at_once_in_a_shared_folder(scene, scanner):
+@pytest.mark.parametrize(("ended", "stored"), [(-101, "inferred"), (-40, "old"), (-160, "old")])
+async def test_inferred_conversation_is_stored_only_if_the_terminal_showed_its_turn(scene, scanner, ended, stored):
     folder = paths.row_folder(scene.environ, "r")
     conversations.store_conversation_id(scene.home, folder, "pi", "old")
-    watcher = watch(scene.make_core(make_fleet(make_row(agent="pi", is_shared=True), role=EngineRole.HOST)))
+    watcher = watch(scene.make_core(make_fleet(make_row(agent="pi", since=-100), role=EngineRole.HOST)))
     async with running(watcher.run):
-        scanner.sessions = [Session("pi", "own", pid=5, row="r")]
+        report = StatusReport("idle", "", FILE, NOW + ended)
+        scanner.sessions = [Session("pi", "inferred", pid=5, row="r", report=report)]
         await watcher.rescan_and_wait()
-    assert conversations.read_conversation_id(scene.home, folder, "pi") == "own"
+    assert conversations.read_conversation_id(scene.home, folder, "pi") == stored
 
 
 async def test_scan_continues_if_the_stored_conversation_is_unreadable(scene, scanner):

@@ -120,13 +120,14 @@ def test_scan_continues_past_an_oddly_named_or_outdated_opencode_database(scene,
 )
 def test_last_conversation_is_not_resumed_if_it_is_unsafe_or_belongs_to_another_agent(scene, table, log, found):
     (write_pi_log if table is pi.TABLE else write_gemini_log)(scene, **log)
-    assert unreported_conversations.find_last_conversation(table, scene.environ, "/p", (NOW - 900, NOW), []) == found
+    stored_id = log.get("name", "c1")
+    assert unreported_conversations.find_last_conversation(table, scene.environ, "/p", stored_id, []) == found
 
 
 def test_scan_does_not_create_a_missing_opencode_database(scene):
     path = scene.folder / "missing.db"
     environ = scene.environ | {"OPENCODE_DB": str(path)}
-    assert unreported_conversations.find_last_conversation(opencode.TABLE, environ, "/p", (0, NOW), []) is None
+    assert unreported_conversations.find_last_conversation(opencode.TABLE, environ, "/p", "c1", []) is None
     assert not path.exists()
 
 

@@ -1,7 +1,5 @@
 """Which sessions are listed from the files of Claude Code, Copilot and other agents, and in which state."""
 
-import os
-
 import pytest
 
 from sot_tui.agents.sessions import seen_turns, tmux_panes
@@ -16,8 +14,7 @@ __all__ = ["scene"]
 pytestmark = pytest.mark.guard
 
 
-def test_agent_run_by_another_os_user_does_not_count_as_ours(scene, monkeypatch):
-    monkeypatch.setattr(scene.processes, "read_owner_uid", lambda _: os.geteuid() + 1)
+def test_agent_whose_environment_cannot_be_read_does_not_count_as_ours(scene):
     with scene.open_scanner() as scanner:
         scanner.scan_sessions()
         scene.processes.add(500, "codex", hidden=True)

@@ -119,7 +119,7 @@ def test_unknown_mode_is_refused_and_one_that_the_user_allowed_is_restored():
     assert argv[-1] == "bypassPermissions"
 
 
-def test_launch_stores_its_conversation_and_arguments_except_for_a_fork(environ, monkeypatch):
+def test_launch_stores_its_conversation_and_arguments(environ, monkeypatch):
     def prepare(row, *, resumes=False):
         return launch.prepare_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=resumes)
 
@@ -141,7 +141,36 @@ def test_launch_stores_its_conversation_and_arguments_except_for_a_fork(environ,
     permission_modes.store_permission_mode(Disk(), folder, claude.TABLE, "auto")
     past = conversations.PastConversation(ID, f"{environ['HOME']}/.claude", fork=True)
     fork = prepare(replace(row_of("claude"), past=past))
-    assert (fork.conversation, "auto" in fork.agent_argv) == ("", False)
+    assert fork.conversation not in {"", ID}
+    assert "auto" not in fork.agent_argv
+
+
+def test_claude_is_forked_again_from_a_snapshot_until_it_has_saved_the_fork(environ):
+    def prepare(row, *, resumes):
+        return launch.prepare_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=resumes)
+
+    row = replace(row_of("claude"), root=environ["HOME"])
+    original = write(Path(environ["HOME"], TRANSCRIPTS["claude"]), '{"permissionMode": "plan"}\n{"unfinis')
+    past = conversations.PastConversation(ID, f"{environ['HOME']}/.claude", fork=True)
+    fork = prepare(replace(row, past=past), resumes=False).conversation
+    original.write_text("{}\n")
+
+    for _ in range(2):
+        *options, snapshot, switch, _, same_id = prepare(row, resumes=True).agent_argv
+        assert options[-3:] == ["--permission-mode", "plan", "--resume"]
+        assert Path(snapshot).read_text() == '{"permissionMode": "plan"}\n'
+        assert (switch, same_id) == ("--fork-session", fork)
+
+    write(original.with_stem(fork), "{}\n")
+    assert prepare(row, resumes=True).agent_argv[-2:] == ("--resume", fork)
+    assert not os.path.exists(snapshot)
+
+
+def test_codex_is_not_started_if_it_cannot_fork(environ):
+    past = conversations.PastConversation(ID, f"{environ['HOME']}/.codex", fork=True)
+    row = replace(row_of("codex"), root=environ["HOME"], past=past)
+    with pytest.raises(AgentUnavailable, match="could not fork"):
+        launch.prepare_launch(HOME, row, AgentShell.without_shell(environ), HERE, resumes=False)
 
 
 def test_only_the_agent_of_a_worktree_runs_its_pending_set_up(environ, monkeypatch):

@@ -286,24 +286,23 @@ def stored(environ, agent, name, at, folder="/src/api", said="hello"):
     ("agent", "mine", "farewell"),
     [("gemini", ID, "gemini --resume"), ("pi", ID, "pi --session"), ("opencode", "ses_1", "opencode -s")],
 )
-def test_unreported_conversation_of_an_ended_run_is_the_one_it_named_or_last_wrote(environ, agent, mine, farewell):
-    def last(screen=(), span=(1000, 2000)):
+def test_unreported_conversation_is_the_one_named_at_exit_or_stored_and_never_the_newest(
+    environ, agent, mine, farewell
+):
+    def last(stored_id="", screen=()):
         return unreported_conversations.find_last_conversation(
-            catalog.BUILT_IN[agent], environ, "/src/api", span, screen
+            catalog.BUILT_IN[agent], environ, "/src/api", stored_id, screen
         )
 
-    stored(environ, agent, "before", 900)
-    stored(environ, agent, "after", 2100)
-    stored(environ, agent, "elsewhere", 1900, "/src/web")
-    assert last() is None
+    stored(environ, agent, "earlier", 900)
     stored(environ, agent, mine, 1100)
-    stored(environ, agent, "cleared", 1500)
-    assert last() == "cleared"
-    assert last([f"To resume: {farewell} {mine}"]) == mine
-    assert (last(span=None), last([f"{farewell} {mine}"], span=None)) == (None, mine)  # as in a shared folder
+    stored(environ, agent, "another-terminals", 1500)
+    assert last() is None
+    assert last("earlier") == "earlier"
+    assert last("earlier", [f"To resume: {farewell} {mine}"]) == mine
     if agent == "gemini":
         stored(environ, agent, "empty", 1600, said="<session_context>")
-        assert last() == ""
+        assert last("empty") == ""
 
 
 def test_trust_is_not_passed_on_to_a_folder_that_is_only_named_like_a_worktree(environ, tmp_path):
