@@ -11,11 +11,11 @@ from sot_tui.agents.sessions.seen_turns import has_only_read_mail
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.fleet import agent_keys
+from sot_tui.fleet import agent_keys, async_questions
 from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state, derive_task_state
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
 from sot_tui.fleet.turns.values import NO_TURN, AgentTurn
-from sot_tui.fleet.values.requests import KEYS, MAIL
+from sot_tui.fleet.values.requests import KEYS, NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
 
@@ -245,15 +245,26 @@ class AgentView(_AgentParts):
             request for request in self.all_requests if request.channel or request.kind != "permission" or not self.row
         ]
 
+    @property
+    def async_questions(self) -> list[PendingAgentRequest]:
+        """What the agent has asked with its own tool, without waiting for the answer."""
+        session = self.session or NO_SESSION
+        return [async_questions.convert_to_request(session, question) for question in session.questions]
+
+    @property
+    def open_questions(self) -> tuple[PendingAgentRequest, ...]:
+        """The questions that do not block the agent, by mail or by its own tool."""
+        return (*self.mailed_questions, *self.async_questions)
+
     def answerable_requests(self, now: float) -> list[PendingAgentRequest]:
         """Return the requests that the user can answer with a number key, next one first."""
-        return list(self.mailed_questions) if self.status(now).source == MAIL else self.requests
+        return list(self.open_questions) if self.status(now).source in NON_BLOCKING else self.requests
 
     def has_open_dialog(self, now: float) -> bool:
         """Return whether a dialog must be answered before it can be prompted. A question in plain text is no dialog."""
         status = self.status(now)
         requests = self.requests
-        if status.reported is not State.BLOCKED or status.fact == "question" or status.source == MAIL:
+        if status.reported is not State.BLOCKED or status.fact == "question" or status.source in NON_BLOCKING:
             return False
         # Outside our terminals, rejecting Codex's plan leaves no trace. Only the next prompt clears the request.
         return not requests or any(request.channel != KEYS or request.options for request in requests)
@@ -338,7 +349,7 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         session,
         agent.is_user,
         session.elsewhere and agent.is_bare_session,
-        agent.mailed_questions,
+        agent.open_questions,
         agent.live_secs if agent.is_registered and not row.last_session else None,
         agent.doubt_secs,
         row.phase if row.is_agent else "",

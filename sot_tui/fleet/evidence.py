@@ -3,8 +3,8 @@
 These cases are tried in order: the process has ended; a dialog is open; the turn failed; the agent is working; the turn
 was interrupted; the turn has ended (the registry entry or the answer's report line may add detail); only the registry
 entry has a state; the program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state
-`limited`. An open question by mail gives `blocked`. A registered agent with no recent heartbeat is `stale`, unless it
-was just started, or its session or terminal provides evidence. No state defaults to idle.
+`limited`. An open question gives `blocked`, even if the agent works on. A registered agent with no recent heartbeat is
+`stale`, unless it was just started, or its session or terminal provides evidence. No state defaults to idle.
 
 When sources disagree, status reports that the agent sends to its terminal win, then its session files, then the text on
 its screen. No I/O: the current time is an argument.
@@ -114,7 +114,8 @@ class AgentStateInputs(NamedTuple):
     is_user: bool = False
     is_out_of_reach: bool = False
     """All that is known of the agent is the file of a session in a container or on another machine."""
-    mailed_questions: tuple[PendingAgentRequest, ...] = ()
+    open_questions: tuple[PendingAgentRequest, ...] = ()
+    """The questions that do not block the agent."""
     live_secs: float | None = None
     """How long a heartbeat lasts; None if the agent sends none."""
     doubt_secs: float = DOUBT_SECS
@@ -337,8 +338,8 @@ def _find_masking_state(evidence: AgentStateInputs, verdict: DerivedAgentState) 
 def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
     """Return the state of the agent's turn, unless something outside the turn overrides it.
 
-    Those are: a session that is out of reach, a running set-up, a stop with a recorded reason, and an open question by
-    mail. A session out of reach still shows its dialog or error for `UNPROVED_NEED_SECS`.
+    Those are: a session that is out of reach, a running set-up, a stop with a recorded reason, and a question that
+    does not block. A session out of reach still shows its dialog or error for `UNPROVED_NEED_SECS`.
     """
     if evidence.is_out_of_reach:
         report = evidence.session.report
@@ -353,12 +354,12 @@ def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> Derive
     if is_stopped_by_us and not evidence.report.is_blocked:
         verdict = DerivedAgentState(State.INTERRUPTED, evidence.stop_reason, PROCESS, evidence.interrupted)
     can_wait_for_answer = not evidence.ended and not evidence.is_user
-    if not evidence.mailed_questions or not can_wait_for_answer:
+    if not evidence.open_questions or not can_wait_for_answer:
         return verdict
-    if verdict.is_at_dialog:  # an open dialog is shown before a question by mail
+    if verdict.is_at_dialog:  # an open dialog is shown before a question that does not block
         return verdict
-    question = evidence.mailed_questions[0]
-    return DerivedAgentState(State.BLOCKED, question.title, MAIL, question.since or None)
+    question = evidence.open_questions[0]
+    return DerivedAgentState(State.BLOCKED, question.title, question.channel, question.since or None)
 
 
 def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:
@@ -488,9 +489,10 @@ def _with_background_commands(report: StatusReport, session_report: StatusReport
     """Return `report` with the ports that the agent's background commands listen on, copied from `session_report`.
 
     The ports are assigned to the longest-running commands. This is a guess, because `report` has no process ids to
-    match them by. Codex's commands are known only to its server, and are copied whole.
+    match them by. Codex reports no background tasks to its terminal, so those of its session are copied whole.
     """
-    if session_report.source == SERVER and not report.parts:
+    has_subagents = any(not part.command for part in session_report.parts)
+    if (session_report.source == SERVER or has_subagents) and not report.parts:
         return report._replace(parts=session_report.parts)
     ports = [part.port for part in session_report.parts if part.port]
     if not ports:
@@ -531,7 +533,7 @@ def _derive_working_state(
 ) -> DerivedAgentState:
     """Return `WORKING` for a running turn, or for the background tasks in `busy` if only they still run."""
     if report.unsure:
-        summary = f"running, or asking to run: {report.summary}"
+        summary = f"running, or asking to run: {report.summary or 'a command'}"
     elif report.state == WORKING:
         summary = (
             report.summary or evidence.session.activity or _describe_background_tasks(busy) or evidence.status_note

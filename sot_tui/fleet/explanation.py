@@ -17,7 +17,7 @@ from sot_tui.fleet.status.attention import get_attention_item_ignoring_snooze, i
 from sot_tui.fleet.status.display import DONE_ON_OTHER_MACHINE
 from sot_tui.fleet.terminals import describe_how_program_ended, get_terminal_program_name
 from sot_tui.fleet.values.mail import InboxSummary, MailCountStatus, MailNoticeFailure
-from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.requests import MAIL, PROMPT
 from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
@@ -40,6 +40,7 @@ _SOURCE_PHRASES = {
     report.FILE: "its session file says",
     report.ASKED: "its request says",
     MAIL: "its question says",
+    PROMPT: "its question says",
     report.SERVER: "the agent itself says",
 }
 _STATE_PHRASES = {

@@ -21,7 +21,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values.requests import MAIL, PendingAgentRequest
+from sot_tui.fleet.values.requests import MAIL, NON_BLOCKING, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -67,7 +67,7 @@ def list_items_needing_user(
         dialog = by_keys.get(agent.id) if agent else None
         requests = _merge_dialog_into_matching_request(list(agent.all_requests), dialog) if agent else []
         # A need without a request, such as a finished turn, is listed as a request that has no answers.
-        if not requests and not (agent and agent.status(now).source == MAIL):
+        if not requests and not (agent and agent.status(now).source in NON_BLOCKING):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
             facts = (agent.wire_key, need.why.name, need.since) if agent else ("", need.why.name, None)
             need_id = make_attention_item_id(*facts)
@@ -87,7 +87,7 @@ def list_items_needing_user(
             )
             requests = [dialog or plain]
         if agent:
-            requests += agent.mailed_questions
+            requests += agent.open_questions
         needs += [
             _serialize_pending_request(fleet, agent, request, is_blocked=need.why is AttentionReason.BLOCKED)
             for request in requests

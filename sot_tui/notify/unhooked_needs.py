@@ -22,7 +22,7 @@ from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.status.stopped_agents import find_usage_plan
 from sot_tui.fleet.turns.events import list_settled_needs
 from sot_tui.fleet.user_marks import UserMarks
-from sot_tui.fleet.values.requests import SERVER
+from sot_tui.fleet.values.requests import PROMPT, SERVER
 from sot_tui.notify import engine_pushes, event, text
 
 if TYPE_CHECKING:
@@ -136,7 +136,7 @@ def list_checked_sessions(fleet: Fleet) -> list[str]:
 
 
 def _is_answerable_from_phone(agent: AgentView) -> bool:
-    return bool(agent.requests) or is_showing_dialog(agent)
+    return bool(agent.requests or agent.async_questions) or is_showing_dialog(agent)
 
 
 def find_dedup_keys_of_closed_dialogs(fleet: Fleet) -> set[str]:
@@ -194,6 +194,8 @@ def _should_push_without_hook(
     if session.row and agent.is_bare_session:
         return False  # its row is not listed yet, or belongs to another engine
     status = agent.status(now)
+    if need.why is AttentionReason.BLOCKED and status.source == PROMPT:
+        return is_old_enough  # no hook runs for such a question
     ends_turn = need.why is AttentionReason.DONE or status.fact == "question"
     if ends_turn and is_pushed_with_check(fleet, agent):
         return _is_unchecked_question(agent, need, now)

@@ -20,7 +20,7 @@ from sot_tui.fleet.overview import AgentListEntry, AgentListSnapshot
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import CONVERSATION, UserMarks, UserPreferencesFile
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import key_label_for
 from sot_tui.screens.answers.ticks import TickedOptions
@@ -404,7 +404,7 @@ class MachineState:
             return
         now = self.dashboard.get_machine(entry).now()
         shows_dialog = entry.agent.row is not None and entry.agent.has_open_dialog(now)
-        if entry.agent.status(now).source != MAIL and not shows_dialog:
+        if entry.agent.status(now).source not in NON_BLOCKING and not shows_dialog:
             self.record_user_answered_agent(key)
 
     def record_user_answered_agent(self, key: str) -> None:

@@ -4,8 +4,9 @@ from functools import reduce
 
 import pytest
 
-from sot_tui.agents.sessions import claude_transcripts, codex_files
+from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.transcripts.reading.records import parse_claude_record, parse_codex_record
+from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.task_text import BRIEFING_START
 
@@ -61,5 +62,5 @@ def test_codex_conversation_is_shown_without_tags():
         codex_message("assistant", answer),
     ]
     assert [entry.text for record in records for entry in parse_codex_record(record)] == ["", "Round tax", "Round it."]
-    summary = reduce(codex_files.FORMAT.step, records, EMPTY)
+    summary = reduce(codex_log.FORMAT.step, records, EMPTY)
     assert (summary.first_prompt, summary.answer) == ("Round tax", "Round it.")

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import claude
-from sot_tui.agents.sessions import claude_files, codex_files
-from sot_tui.agents.transcripts.summaries import follower
+from sot_tui.agents.sessions import claude_files
+from sot_tui.agents.transcripts.summaries import codex_log, follower
 from sot_tui.base import paths
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import status_line
@@ -100,6 +100,6 @@ def test_figure_that_is_not_a_sensible_number_is_unknown(bad):
     of_claude = claude_files._parse_session_usage(json.dumps(said).encode())[1]
     for usage in (
         of_claude,
-        follower.summarise_records(json.dumps({"payload": count}).encode(), codex_files.FORMAT).usage,
+        follower.summarise_records(json.dumps({"payload": count}).encode(), codex_log.FORMAT).usage,
     ):
         assert (usage.context, usage.windows) == (None, ())

@@ -3,8 +3,9 @@
 import pytest
 
 from sot_tui.agents.report import BLOCKED, WORKING
-from sot_tui.agents.sessions import claude_transcripts, codex_files
+from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.sessions.session import BY_SERVER, Session
+from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.git.check import TurnEnd
@@ -110,9 +111,7 @@ def codex_turn(text, at):
     return [{"type": kind, "timestamp": format_timestamp(at), "payload": payload} for kind, payload in payloads]
 
 
-@pytest.mark.parametrize(
-    ("rules", "turn"), [(claude_transcripts.FORMAT, claude_turn), (codex_files.FORMAT, codex_turn)]
-)
+@pytest.mark.parametrize(("rules", "turn"), [(claude_transcripts.FORMAT, claude_turn), (codex_log.FORMAT, codex_turn)])
 def test_log_tells_a_turn_for_mail_from_a_prompt(rules, turn):
     summary = EMPTY
     seen = []

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.agents.report import BLOCKED, FILE, IDLE, WORKING, StatusReport
-from sot_tui.agents.sessions import claude_transcripts, codex_files
+from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.sessions.session import Session
-from sot_tui.agents.transcripts.summaries import follower
+from sot_tui.agents.transcripts.summaries import codex_log, follower
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
 from sot_tui.comm import frames, inbox, registry
@@ -85,7 +85,7 @@ def _summarise_codex_turn(home: Path, name: str, turn: SampleTurn) -> Conversati
         rollout.add_answer(turn.text)
     else:
         rollout.add_command(turn.text)
-    return follower.summarise_records(rollout.path.read_bytes(), codex_files.FORMAT)
+    return follower.summarise_records(rollout.path.read_bytes(), codex_log.FORMAT)
 
 
 def _build_session(home: Path, name: str, turn: SampleTurn) -> Session:

@@ -78,6 +78,9 @@ class AgentServer(Protocol):
     def start_turn_if_idle(self, thread_id: str, text: str, message_id: str, images: Sequence[str] = ()) -> bool:
         """Send a slash command, or a prompt with image files. If a turn is running, send nothing and return False."""
 
+    def send_user_message(self, thread_id: str, text: str) -> None:
+        """Send a message at once, as the user's Enter does. It starts a turn, or joins the running one."""
+
     def interrupt_turn(self, thread_id: str) -> bool:
         """Stop the running turn as Esc does, and return whether there was one."""
 

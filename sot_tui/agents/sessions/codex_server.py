@@ -83,6 +83,7 @@ class CodexClient:
         """When another client was last heard to start or resume each thread."""
         self._last_id = 0
         self._commands_due = 0.0
+        self._running_commands: dict[str, list[BackgroundTask]] = {}
         self.errors: dict[tuple[str, object], str] = {}
         """The server's errors that no caller was told of, by method and thread, until that call succeeds."""
 
@@ -98,7 +99,7 @@ class CodexClient:
         self._changed.update(map(get_nested_text, list_or_empty(get_nested_value(loaded, "data"))))
 
     def list_sessions(self, *, track_requests: bool = False) -> list[Session]:
-        """Return the server's current sessions. With `track_requests`, also collect their pending requests."""
+        """Return the server's sessions, and collect their requests. With `track_requests`, it may take longer."""
         self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS if track_requests else VERB_TIMEOUT_SECS)
         if self._clock.monotonic() >= self._commands_due:
             self._commands_due = self._clock.monotonic() + _COMMANDS_SECS
@@ -122,9 +123,20 @@ class CodexClient:
             if current is not None:
                 parts = self._fetch_commands(thread_id) if current.report.state == IDLE else ()
                 self._threads[thread_id] = current._replace(report=current.report._replace(parts=parts))
-            if track_requests:
-                self._update_thread_subscription(thread_id, thread)
+            self._update_thread_subscription(thread_id, thread)
         return list(self._threads.values())
+
+    def describe_running_commands(self, thread_id: str) -> str:
+        """Describe the commands that run for a thread, newest first. Returns "" if there is none, or no answer."""
+        earlier = self._running_commands.pop(thread_id, [])
+        self._websocket.set_deadline(VERB_TIMEOUT_SECS)
+        commands = [command for command in self._fetch_commands(thread_id) if not command.port]
+        # The server lists them in no order, so those that it has not listed before count as the newest.
+        commands.sort(key=lambda command: earlier.index(command) if command in earlier else -1)
+        if not commands:
+            return ""
+        self._running_commands[thread_id] = commands
+        return wording.to_one_line(f"Running {', '.join(command.summary for command in commands)}")
 
     def answer_request(self, request: ServerRequest, reply: ReplyToAgentRequest) -> bool:
         self._receive_all_pending_messages(ENGINE_TIMEOUT_SECS)
@@ -190,6 +202,10 @@ class CodexClient:
                 raise RefusedError(f"Codex takes /{name} only in its own terminal")
         return True
 
+    def send_user_message(self, thread_id: str, text: str) -> None:
+        # The server adds the message to a running turn, so this cannot miss a turn that has just begun or ended.
+        self.call_method("turn/start", threadId=thread_id, input=_build_text_input(text))
+
     def interrupt_turn(self, thread_id: str) -> bool:
         turns = self._fetch_turns(get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread"))
         if not turns or turns[0].status != "inProgress":
@@ -210,7 +226,7 @@ class CodexClient:
         return None if _is_thread_active(thread) or _is_latest_turn_running(turns) else False
 
     def _fetch_commands(self, thread_id: str) -> tuple[BackgroundTask, ...]:
-        """List the commands that have outlived their turn.
+        """List a thread's running commands, which may have outlived their turn.
 
         They get no start time, so that they do not count as recent work: Codex starts no turn when one ends.
         """
@@ -358,6 +374,7 @@ class CodexClient:
             if method == "thread/closed":
                 self.errors = {call: error for call, error in self.errors.items() if call[1] != thread_id}
                 self.opened_at.pop(thread_id, None)
+                self._running_commands.pop(thread_id, None)
             elif method in _OPENING_METHODS and self._is_opened_by_other_client(method, thread_id):
                 self.opened_at[thread_id] = self._clock.now()
             self._changed.add(thread_id)

@@ -13,14 +13,20 @@ from contextlib import contextmanager, suppress
 from sot_tui.agents import catalog, claude, codex, copilot
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.definition import expand_home
-from sot_tui.agents.report import BLOCKED, IDLE
-from sot_tui.agents.sessions import claude_files, codex_files, copilot_files, inferred_sessions, seen_turns, tmux_panes
+from sot_tui.agents.sessions import (
+    claude_files,
+    codex_details,
+    codex_files,
+    copilot_files,
+    inferred_sessions,
+    seen_turns,
+    tmux_panes,
+)
 from sot_tui.agents.sessions.claude_files import BackgroundCommandFinder
 from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
 from sot_tui.agents.sessions.linked_worktrees import find_linked_worktree
 from sot_tui.agents.sessions.session import BY_SIGNAL_FILE, MENU, REVIEW_COPIES, CachedFileReader
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower
-from sot_tui.agents.transcripts.summaries.wording import unwrap_hand_over_title
 from sot_tui.base import paths, processes, user_input
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -333,22 +339,17 @@ class SessionScanner:
         self.watched_folders |= {f"{folder}/{codex_files.FOLDER}", *map(os.path.dirname, reader.logs.values())}
 
         # The threads that the shared server lists move from `held` to `served`.
-        served = []
-        shared_server_sessions = self._fetch_codex_server_sessions(f"{folder}/{codex.SHARED_SOCKET}")
-        for session in shared_server_sessions:
-            logged = held.pop(session.id, None)
-            served.append(_add_details_from_codex_log(session, logged))
+        served = self._fetch_codex_server_sessions(f"{folder}/{codex.SHARED_SOCKET}", held)
+        for session in served:
+            held.pop(session.id, None)
 
         # The threads that a private server lists are held by that server's process.
         argv_by_pid = {session.pid: processes.read_arguments_or_process_name(session.pid) for session in held.values()}
         private_servers = _find_private_codex_servers([*running, *argv_by_pid])
         for socket, pid in private_servers.items():
             argv_by_pid[pid] = processes.read_arguments_or_process_name(pid)
-            private_sessions = self._fetch_codex_server_sessions(socket)
-            held |= {
-                session.id: _add_details_from_codex_log(session, held.get(session.id))._replace(pid=pid)
-                for session in private_sessions
-            }
+            private_sessions = self._fetch_codex_server_sessions(socket, held)
+            held |= {session.id: session._replace(pid=pid) for session in private_sessions}
 
         # A client keeps the locks of threads that it has left. So of each process's threads, the last in this order is
         # taken: one that waits for the user, or else the one that was opened or changed last.
@@ -409,8 +410,11 @@ class SessionScanner:
     def _rank_codex_thread(self, session: Session) -> tuple[bool, float]:
         return session.report.is_blocked, max(session.report.since, self._get_codex_thread_opened_at(session.id))
 
-    def _fetch_codex_server_sessions(self, path: str) -> list[Session]:
-        """Return the sessions of the Codex server at a socket, connecting if necessary; [] if it cannot be reached."""
+    def _fetch_codex_server_sessions(self, path: str, logged: Mapping[str, Session]) -> list[Session]:
+        """Return the sessions of the Codex server at a socket, connecting if necessary; [] if it cannot be reached.
+
+        `logged` has what the files say about each thread.
+        """
         clock = self._home.clock
         self._wanted_sockets.add(path)
         try:
@@ -421,7 +425,9 @@ class SessionScanner:
 
                 self.servers[path] = CodexClient(clock)
                 self.servers[path].connect(path, track_requests=self.track_requests)
-            return self.servers[path].list_sessions(track_requests=self.track_requests)
+            server = self.servers[path]
+            sessions = server.list_sessions(track_requests=self.track_requests)
+            return [codex_details.merge_with_log(server, session, logged.get(session.id)) for session in sessions]
         except OSError as error:  # its threads can still be read from files
             if path in self.servers:
                 self.servers.pop(path).socket.close()
@@ -587,42 +593,6 @@ def _are_all_codex_clients_on_thread(clients: list[int], thread_id: str) -> bool
     """
     without_id = [pid for pid in clients if thread_id not in processes.read_arguments_or_process_name(pid)]
     return len(without_id) <= 1
-
-
-def _add_details_from_codex_log(served: Session, logged: Session | None) -> Session:
-    """Add usage, title and status text from the session's log to a session that a Codex server reported.
-
-    The server reports a state but no status text. The log's text is used only if the log shows the same state.
-    """
-    report = served.report
-    if logged is None:
-        return served
-    served = served._replace(
-        usage=logged.usage,
-        transcript=logged.transcript,
-        title=unwrap_hand_over_title(served.name) or logged.title,
-        activity="" if report.state == IDLE else logged.activity,
-        answer=logged.answer,
-        answer_end=logged.answer_end,
-        report_line=logged.report_line,
-        reported_at=logged.reported_at,
-        finished=logged.finished if report.state == IDLE else 0.0,
-        turn_started=logged.turn_started,
-        answered_at=logged.answered_at,
-        is_mail_turn=logged.is_mail_turn,
-        is_upkeep_turn=logged.is_upkeep_turn,
-        prompted_at=logged.prompted_at,
-    )
-    if report.state == IDLE:
-        # Only the log tells how the turn ended, for example that it was interrupted.
-        kind = logged.report.kind if logged.report.state == IDLE else ""
-        return served._replace(report=report._replace(kind=kind))
-    # The server says that the thread waits, and the log's unfinished call says for what.
-    if report.state == BLOCKED and logged.report.unsure:
-        return served._replace(report=report._replace(summary=f"approve: {logged.report.summary}"))
-    if logged.report.state == report.state:
-        return served._replace(report=report._replace(summary=logged.report.summary))
-    return served
 
 
 def _find_process_terminal(pid: int) -> _ProcessTerminalLocation:

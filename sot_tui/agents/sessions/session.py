@@ -42,6 +42,16 @@ _MAX_TIMESTAMP = 1 << 35
 _MAX_PID = 1 << 22
 
 
+class AsyncQuestion(NamedTuple):
+    """A question or an urgent message for the user, after which the agent has worked on."""
+
+    id: str
+    """The agent's own id, which the answer repeats."""
+    since: float
+    text: str
+    options: tuple[str, ...] = ()
+
+
 @json_keys(channel="door")
 class Session(NamedTuple):
     """An agent's open conversation, with its status and the terminal in which it runs."""
@@ -113,6 +123,8 @@ class Session(NamedTuple):
     """The report line that stands: that of the last turn, or else an earlier question that no prompt has answered."""
     reported_at: float = 0.0
     """When the agent last wrote a report line, whether or not that still stands; 0 if unknown."""
+    questions: tuple[AsyncQuestion, ...] = ()
+    """The unanswered ones, oldest first."""
 
 
 def drop_future_start(started_at: float, now: float) -> float:

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from sot_tui.agents import codex
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
-from sot_tui.agents.transcripts import events, tags
+from sot_tui.agents.transcripts import codex_items, events, tags
 from sot_tui.agents.transcripts.events import extract_message_texts
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from typing import Any
 
 ARCHIVE = "archived_sessions"
+_MAIL_IN_SCRIPT = rb'event_msg",[^{]*+\{[^{]*+\{"type": ?"CommandExecution",(?>.*?"aggregated_output": ?")\[\d'
+"""Matches a command's record if its output begins as mail does."""
 
 
 def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]:
@@ -37,6 +39,7 @@ def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]
         return
     kind = payload.get("type")
     role = payload.get("role")
+    item = codex_items.get_item(payload)
     if record.get("type") == "session_meta":
         is_subagent = get_nested_value(payload, "source", "subagent") is not None
         yield (events.SUBAGENT if is_subagent else events.FOLDER), get_str(payload, "cwd")
@@ -47,13 +50,15 @@ def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]
         yield events.ASSISTANT, tags.strip_tags("\n".join(extract_message_texts(payload.get("content"))))
     elif kind == "function_call_output":
         yield from events.mail_events_from_tool_output(get_str(payload, "output").partition("Output:\n")[2].strip())
+    elif codex_items.is_script_step(item) and "aggregated_output" in item:
+        yield from events.mail_events_from_tool_output(get_str(item, "aggregated_output").strip())
     elif kind == "task_complete" and not payload.get("error"):
         yield events.ENDED, ""
     else:
         # An edit is either the payload itself or an item inside it. It counts only once it has been applied.
-        item = payload.get("item", payload)
-        changes = get_nested_value(item, "changes")
-        if isinstance(changes, dict) and (item.get("status") == "completed" or item.get("success")):
+        edit = item or payload
+        changes = edit.get("changes")
+        if isinstance(changes, dict) and (edit.get("status") == "completed" or edit.get("success")):
             yield from ((events.CHANGED, path) for path in changes)
 
 
@@ -61,8 +66,10 @@ FORMAT = events.TranscriptFormat(
     table=codex.TABLE,
     trees=(("sessions", 3), (ARCHIVE, 0)),
     file_name=r"rollout-(?:[\dT-]{19}|[^-]*)-([^._]+)[^.]*\.jsonl",
-    noise=rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|session_meta")'
-    rb'|response_item", ?"payload": ?\{"type": ?"(?:(?!message"|function_call_output")'
+    noise=rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|session_meta"|'
+    + _MAIL_IN_SCRIPT
+    + b")"
+    + rb'|response_item", ?"payload": ?\{"type": ?"(?:(?!message"|function_call_output")'
     rb'|message", ?(?:"id":[^,]*+, ?)?"role": ?"developer"|function_call_output"' + events.NO_MAIL + b"))",
     work=(b'"task_complete"', b'"changes"'),
     events=_parse_codex_record_events,

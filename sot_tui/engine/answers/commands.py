@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.report import DONE
 from sot_tui.agents.sessions import seen_turns
 from sot_tui.comm import registry
-from sot_tui.engine.answers import away, mail_questions, screen_dialogs
+from sot_tui.engine.answers import async_questions, away, mail_questions, screen_dialogs
 from sot_tui.engine.answers.pending import PendingRequests
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import answers
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.mail.mail_service import create_mail_service
+from sot_tui.engine.sessions.session_watch import create_session_watcher
 from sot_tui.engine.terminals.remote_screens import RemoteScreenClient
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet import snoozes
@@ -28,12 +29,13 @@ if TYPE_CHECKING:
 async def _answer_agent_request(context: CommandContext, command: answers.AnswerAgentRequest) -> CommandOutcome:
     """Deliver the user's answer to the agent's request that has the given id.
 
-    The id is looked up among pending requests first, then questions sent by mail, then dialogs on agents' screens.
+    The id is looked up among pending requests first, then questions that do not block, then dialogs on agents' screens.
     """
     core = context.core
     terminals = context.get(TerminalServices)
     return (
         await context.get(PendingRequests).answer(command)
+        or await async_questions.answer_async_question(core, context.get(create_session_watcher), command)
         or await mail_questions.answer_mail_question(core, context.get(create_mail_service), command)
         or await screen_dialogs.answer_dialog_by_typing_keys(
             terminals.dialogs, terminals.require_rows(), core.fleet, core.home.clock.now(), command

@@ -45,8 +45,12 @@ class OpenRequests:
 
     def list_all(self) -> list[PendingRequestWithAgent]:
         fleet = self._core.fleet
-        agents = get_roster(fleet) if fleet.requests else ()
-        needs = [PendingRequestWithAgent(request, agent) for agent in agents for request in agent.requests]
+        has_requests = fleet.requests or any(session.questions for session in fleet.sessions.values())
+        needs = [
+            PendingRequestWithAgent(request, agent)
+            for agent in (get_roster(fleet) if has_requests else ())
+            for request in (*agent.requests, *agent.async_questions)
+        ]
         needs += [need for need in self._dialogs.values() if isinstance(need, PendingRequestWithAgent)]
         for request in fleet.get_mail(fleet.operator).questions:
             needs.append(PendingRequestWithAgent(request, get_roster(fleet).at_address(request.session)))

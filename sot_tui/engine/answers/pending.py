@@ -150,7 +150,7 @@ class PendingRequests:
         self._refuse_if_a_question_has_its_id(pending)
         name = next((agent.mention for agent in get_roster(self._core.fleet) if request in agent.requests), "a session")
         indexes = parse_chosen_option_indexes(request, command)
-        choice = _describe_choice(request, indexes)
+        choice = describe_choice(request, indexes)
         if indexes == REFUSAL:
             next_step: RequestForm | ReplyToAgentRequest | None = pending.form.refusal
         else:
@@ -216,7 +216,7 @@ class PendingRequests:
         )
 
 
-def _describe_choice(request: PendingAgentRequest, indexes: list[int]) -> str:
+def describe_choice(request: PendingAgentRequest, indexes: list[int]) -> str:
     """Return what the user chose, as the confirmation names it. No index means an answer in words."""
     if not indexes:
         return "a no with your words" if request.kind == PERMISSION else "your words"

@@ -72,6 +72,10 @@ class ServerRoute:
             return DeliveryResult(DeliveryStatus.UNKNOWN, _NO_SERVER)
         return DeliveryResult(DeliveryStatus.DELIVERED if started else DeliveryStatus.NOT_NOW)
 
+    async def send_now(self, text: str) -> None:
+        """Send a message without waiting for the turn's end. Raises RefusedError or OSError."""
+        await self._call_server(lambda server: server.send_user_message(self._thread_id, text))
+
     async def interrupt(self) -> bool:
         """Stop the running turn, and return whether there was one. Raises RefusedError."""
         try:

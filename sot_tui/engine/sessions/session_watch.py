@@ -17,7 +17,7 @@ from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.report import IDLE
 from sot_tui.agents.sessions import handle_links, inferred_sessions, seen_turns, tmux_panes
 from sot_tui.agents.sessions.discovery import SessionScanner
-from sot_tui.agents.sessions.session import CachedFileReader, Session
+from sot_tui.agents.sessions.session import INTERRUPTED, CachedFileReader, Session
 from sot_tui.base import paths, processes
 from sot_tui.comm import registry
 from sot_tui.engine import folder_changes
@@ -97,6 +97,8 @@ class SessionWatcher:
         self._next_scan = asyncio.Event()
         self._is_awaited = asyncio.Event()
         """Set while somebody waits for the next scan, which then begins without a pause."""
+        self.answered_questions: dict[tuple[str, str], float] = {}
+        """When the user answered each question that is still open in its log, by its session's id and its own."""
 
     async def rescan_and_wait(self) -> None:
         """Request a scan for agent sessions, and wait for one that began after this call."""
@@ -139,6 +141,7 @@ class SessionWatcher:
                     sessions, linked, requests = await core.run_in_thread("sessions", self._scan_sessions, core.fleet)
                 finally:
                     scan_done.set()
+                sessions = self._hide_answered_questions(sessions)
                 by_line = session_matching.match_sessions_to_agents(core.fleet, sessions, linked, core.home.clock.now())
                 has_changed = by_line != core.fleet.sessions
                 if has_changed or linked != core.fleet.session_links:
@@ -164,6 +167,26 @@ class SessionWatcher:
             self._exits.close()
             await _cancel_folder_watcher(watcher)
             self._scanner.close()
+
+    def _hide_answered_questions(self, sessions: list[Session]) -> list[Session]:
+        """Leave out the questions whose answer the agent has yet to log, as it does only when it reads that."""
+        answered = self.answered_questions
+        if not answered:
+            return sessions
+        self.answered_questions = {}
+        shown = []
+        for session in sessions:
+            # An interruption can drop an answer that was not read.
+            interrupted_at = session.report.since if session.report.kind == INTERRUPTED else 0.0
+            questions = []
+            for question in session.questions:
+                key = (session.id, question.id)
+                if answered.get(key, 0.0) > interrupted_at:
+                    self.answered_questions[key] = answered[key]
+                else:
+                    questions.append(question)
+            shown.append(session._replace(questions=tuple(questions)))
+        return shown
 
     async def _sync_plans(self, sessions: list[Session]) -> None:
         core = self._core

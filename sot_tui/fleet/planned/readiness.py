@@ -19,7 +19,7 @@ from sot_tui.fleet.planned.conditions import IN_TURN
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import group_usage_limited_agents_by_plan
 from sot_tui.fleet.usage import find_highest_usage_window_per_plan
-from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ _SOON_SECS = 900.0
 def is_at_work(agent: AgentView, now: float) -> bool:
     """Return whether an agent's turn or set-up runs at this moment."""
     status = agent.status(now)
-    if status.state is State.BLOCKED and status.source == MAIL:  # a question to the user does not end its turn
+    if status.state is State.BLOCKED and status.source in NON_BLOCKING:  # such a question does not end its turn
         return agent.evidence.best_status_report.state == WORKING
     return status.state is State.WORKING or agent.is_setting_up
 
@@ -45,7 +45,7 @@ def is_at_work(agent: AgentView, now: float) -> bool:
 def _goes_on_although_blocked(agent: AgentView, now: float) -> bool:
     """Return whether an agent that is shown as blocked still works, or will in a moment without the user."""
     status = agent.status(now)
-    if status.source == MAIL:
+    if status.source in NON_BLOCKING:
         return is_at_work(agent, now)
     # An agent with a server shows a dialog for each of its task's message commands, until we have approved it.
     is_approved_by_us = agent.task is not None and agent.evidence.session.channel == BY_SERVER

@@ -19,7 +19,7 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.stopped_agents import is_first_to_hit_usage_limit, list_agents_with_same_expired_login
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
-from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import BETWEEN_TURNS, State
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ def capture_state_for_snooze(agent: AgentView) -> AgentStateWhenSnoozed:
         state = entry.state.value if entry.state else ""
         stamp = entry.status_at
     else:
-        newest_question = agent.mailed_questions[-1].id if status.source == MAIL else ""
+        newest_question = agent.open_questions[-1].id if status.source in NON_BLOCKING else ""
         state = status.state.value
         stamp = newest_question or f"{status.since}"
     pull = agent.pull_request.pull

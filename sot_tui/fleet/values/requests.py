@@ -11,6 +11,10 @@ KEYS = "keys"
 """The answer channels: a waiting hook, the agent's server, or keys pressed in its terminal."""
 MAIL = "mail"
 """The answer channel, and the evidence source, of a question sent with `sot-tui ask`."""
+PROMPT = "prompt"
+"""The same for a question that an agent's own tool has asked without waiting. Its answer is a message from the user."""
+NON_BLOCKING = frozenset({MAIL, PROMPT})
+"""The agent can work on while such a question is open, and its input box is free."""
 
 
 @json_keys(channel="door", is_multi_select="several", free_text_meaning="words")

@@ -51,9 +51,11 @@ def is_question_still_open(machine_state: MachineState, line: AgentListEntry, qu
     checks separately that the terminal still shows the same question.
     """
     fleet = machine_state.fleet
-    if not question.is_from_screen:
-        return question.request in (*fleet.requests.values(), *fleet.get_mail(fleet.operator).questions)
     current = machine_state.find_agent_list_entry(line.agent.id)
+    if not question.is_from_screen:
+        mailed = fleet.get_mail(fleet.operator).questions
+        asked = current.agent.async_questions if current else ()
+        return question.request in (*fleet.requests.values(), *mailed, *asked)
     return current is not None and current.state is State.BLOCKED
 
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 
 from sot_tui.base.light_typing import NamedTuple
-from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.answers.questions import question_from_request
@@ -165,8 +165,8 @@ class QuestionPlacer:
         has_terminal = state.is_entered or has_screen or terminal.is_opening or terminal.is_live
         if request and not state.is_entered:
             # A terminal may stay above the request only if it will not ask the same question: either its dialog was
-            # found and can be hidden, or it has none because the request came by mail.
-            is_asked_once = dialog is not None or request.request.channel == MAIL
+            # found and can be hidden, or it has none because the request blocks nothing.
+            is_asked_once = dialog is not None or request.request.channel in NON_BLOCKING
             terminal.display = has_terminal and is_asked_once and self._does_question_fit(request, state.width)
             terminal.hide_rows_starting_at(dialog.rows.start if dialog else None)
             return self._show_in_question_view(state, request, other_request_count)
@@ -200,9 +200,9 @@ class QuestionPlacer:
             return _OpenQuestion(dialog=dialog)
         first, *others = requests
         request = question_from_request(first, entry.agent.work_folder)
-        if first.channel != MAIL:
+        if first.channel not in NON_BLOCKING:
             return _OpenQuestion(request, self._detect_dialog(), len(others))
-        # A request by mail blocks nothing in the terminal, so a digit typed there is not meant as its answer.
+        # This request blocks nothing in the terminal, so a digit typed there is not meant as its answer.
         if state.is_entered:
             return _OpenQuestion()
         return _OpenQuestion(request, other_request_count=len(others))

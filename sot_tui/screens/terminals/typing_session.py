@@ -15,7 +15,7 @@ from textual.content import Content
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.engine.client import EnterTask, KeyPress
 from sot_tui.fleet.terminals import agent_kind_in_terminal, classify_terminal_program, describe_how_program_ended
-from sot_tui.fleet.values.requests import MAIL
+from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.screens.answers import guards
@@ -302,11 +302,11 @@ class TypingSession:
             return True
         if entry.state is not State.BLOCKED:
             return False
-        # A question that came by mail, or that the agent has only declared, leaves its input box free.
+        # A question that does not block, or that the agent has only declared, leaves its input box free.
         now = self._dashboard.get_machine(entry).now()
         requests = entry.agent.answerable_requests(now)
         if requests:
-            return any(request.channel != MAIL for request in requests)
+            return any(request.channel not in NON_BLOCKING for request in requests)
         return entry.agent.status(now).fact != "question"
 
     def build_interruption_hints(

@@ -43,7 +43,7 @@ _VERBS = {
     "google_web_search",
 }
 _VERB_OF_TOOL = {tool: verb for verb, tools in _VERBS.items() for tool in tools.split()}
-_SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path url description input"
+_SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path url description task_name input"
 _STRIP_MARKDOWN = str.maketrans("", "", "*`")
 _PATCHED_FILE = re.compile(r"^\*\*\* (?:Add|Update|Delete) File: (.+)", re.MULTILINE)
 """Captures the path in a patch header such as `*** Update File: src/app.py`."""

@@ -5,19 +5,24 @@ from __future__ import annotations
 import re
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
-from sot_tui.agents.transcripts import claude_records, events, tags
+from sot_tui.agents.transcripts import claude_records, codex_items, events, tags
 from sot_tui.agents.transcripts.reading.entries import (
     ANSWER,
+    CALL,
     COMPACTED,
+    EDITED,
     INTERRUPTED,
     MAIL,
     NOTE,
     PROMPT,
+    READ,
     REFUSED,
     RESULT,
     STOPPED,
+    TOOL_CHARS,
     TranscriptEntry,
     build_tool_call_entry,
+    truncate_middle,
 )
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -109,22 +114,13 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
     elif role == "assistant":
         yield TranscriptEntry(ANSWER, tags.strip_tags(_join_message_texts(get_nested_value(payload, "content"))))
     elif kind in {"function_call", "custom_tool_call"}:
-        arguments = parse_json_object(
-            _join_message_texts(get_nested_value(payload, "arguments")).encode("utf-8", "replace")
-        )
-        yield build_tool_call_entry(
-            call_id, get_nested_text(payload, "name"), arguments or get_nested_value(payload, "input")
-        )
+        yield from _parse_codex_call(call_id, payload)
     elif kind == "web_search_call":
         yield build_tool_call_entry(call_id, "web_search", get_nested_value(payload, "action"))
     elif kind in {"function_call_output", "custom_tool_call_output"}:
-        # Only the header is searched, because the command's own output could imitate these words.
-        header, separator, output = _join_message_texts(get_nested_value(payload, "output")).partition("Output:")
-        failed = bool(_EXIT_CODE.search(header) if separator else re.search(_BY_USER, header))
-        yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
-    elif kind == "item_completed" and get_nested_text(payload, "item", "status") == "declined":
-        # The output that follows may say only "aborted by user", as it does for a command stopped while running.
-        yield TranscriptEntry(RESULT, "", id=get_nested_text(payload, "item", "id"), verb=REFUSED, failed=True)
+        yield from _parse_codex_output(call_id, _join_message_texts(get_nested_value(payload, "output")))
+    elif kind == "item_completed":
+        yield from _parse_codex_item(codex_items.get_item(payload))
     elif kind == "turn_aborted":
         yield TranscriptEntry(NOTE, INTERRUPTED)
     elif kind == "task_complete":
@@ -132,6 +128,64 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
         yield TranscriptEntry(
             NOTE, get_nested_text(payload, "error", "message") or get_nested_text(payload, "error"), failed=True
         )
+
+
+def _parse_codex_call(call_id: str, call: object) -> Iterator[TranscriptEntry]:
+    tool = get_nested_text(call, "name")
+    if tool in codex_items.SCRIPT_TOOLS | codex_items.ASKING_TOOLS:
+        return  # their items tell what was done or said
+    arguments = parse_json_object(_join_message_texts(get_nested_value(call, "arguments")).encode("utf-8", "replace"))
+    yield build_tool_call_entry(call_id, tool, arguments or get_nested_value(call, "input"))
+
+
+def _parse_codex_output(call_id: str, text: str) -> Iterator[TranscriptEntry]:
+    # Only the header is searched, because the command's own output could imitate these words.
+    header, separator, output = text.partition("Output:")
+    if header.startswith("Script failed"):
+        # A call that Codex rejects at once, such as a forbidden command, has no item. This is its only trace.
+        error = output.rpartition("Script error:")[2].strip()
+        yield TranscriptEntry(NOTE, truncate_middle(error, TOOL_CHARS), failed=True)
+    elif not header.startswith("Script "):
+        failed = bool(_EXIT_CODE.search(header) if separator else re.search(_BY_USER, header))
+        yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
+
+
+def _parse_codex_item(item: Record) -> Iterator[TranscriptEntry]:
+    item_id = get_nested_text(item, "id")
+    is_step = codex_items.is_script_step(item)
+    if codex_items.is_message_to_user(item):
+        yield TranscriptEntry(ANSWER, _join_message_texts(item.get("content")))
+    if is_step:
+        yield _build_codex_step_entry(item_id, item)
+    if item.get("status") == "declined":
+        # The output that follows may say only "aborted by user", as it does for a command stopped while running.
+        yield TranscriptEntry(RESULT, "", id=item_id, verb=REFUSED, failed=True)
+    elif is_step:
+        outputs = (
+            *map(item.get, ("aggregated_output", "stderr", "stdout")),
+            get_nested_value(item, "result", "content"),
+            get_nested_value(item, "error", "message"),
+        )
+        output = next(filter(None, map(_join_message_texts, outputs)), "")
+        yield from _build_tool_result_entries(item_id, output, failed=item.get("status") == "failed")
+
+
+def _build_codex_step_entry(item_id: str, item: Record) -> TranscriptEntry:
+    """Build the entry for a call that a script has made."""
+    match item:
+        case {"type": "CommandExecution"}:
+            return build_tool_call_entry(item_id, "exec_command", item)
+        case {"type": "FileChange", "changes": dict(changes)}:
+            targets = (get_nested_text(change, "move_path") for change in changes.values())
+            return TranscriptEntry(CALL, "\n".join([*changes, *filter(None, targets)]), id=item_id, verb=EDITED)
+        case {"type": "ImageView"}:
+            return TranscriptEntry(CALL, get_nested_text(item, "path").removeprefix("file://"), id=item_id, verb=READ)
+        case {"type": "McpToolCall"}:
+            tool = f"mcp__{get_nested_text(item, 'server')}__{get_nested_text(item, 'tool')}"
+            return build_tool_call_entry(item_id, tool, item.get("arguments"))
+        case _:
+            tool = get_nested_text(item, "kind") or get_nested_text(item, "type")
+            return build_tool_call_entry(item_id, tool, get_nested_text(item, "query"))
 
 
 def parse_copilot_record(record: Record) -> Iterator[TranscriptEntry]:

@@ -29,11 +29,13 @@ class PendingToolCall(NamedTuple):
     id: str
     activity: str
     subject: str
-    """The shell command, or else a description of the call."""
+    """The shell command, or else a description of the call. Empty if the log does not tell."""
     since: float
     question: str = ""
     needs_approval: bool = False
     """The log shows that the call awaits the user's permission."""
+    is_pause: bool = False
+    """The agent only waits in this call, which never needs a permission."""
 
 
 class WakeUp(NamedTuple):
@@ -238,12 +240,14 @@ class ConversationSummary(NamedTuple):
         subject = wording.to_one_line(
             wording.extract_shell_command(arguments) or wording.describe_tool_call(tool, arguments, default_verb="")
         )
-        summary = self.with_turn_started_if_idle(now)
-        if re.search(_ASKS_BY_MAIL, subject):
-            summary = summary._replace(has_asked_by_mail=True)
+        summary = self.with_turn_started_if_idle(now).with_shell_command(subject)
         return summary.with_pending_tool_call(
             PendingToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
         )
+
+    def with_shell_command(self, command: str) -> ConversationSummary:
+        """Record what a command of the last turn means for its ending."""
+        return self._replace(has_asked_by_mail=True) if re.search(_ASKS_BY_MAIL, command) else self
 
     def with_pending_tool_call(self, call: PendingToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""
@@ -268,7 +272,7 @@ class ConversationSummary(NamedTuple):
         if asking:
             kind = "question" if asking.question else "permission"
             return StatusReport(BLOCKED, asking.question or f"approve: {asking.subject}", FILE, asking.since, kind)
-        if self.calls and hides_approvals:
+        if self.calls and hides_approvals and not self.calls[-1].is_pause:
             return StatusReport(WORKING, self.calls[-1].subject, FILE, self.calls[-1].since, unsure=True)
         state = self.turn if self.turn in {WORKING, ERROR} else IDLE
         return StatusReport(state, self.error, FILE, self.since, INTERRUPTED if self.turn == INTERRUPTED else "")

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from sot_tui.agents.report import DONE, REPORT, WORKING, StatusReport
-from sot_tui.agents.sessions import codex_files
 from sot_tui.agents.sessions.seen_turns import LastSeenTurnTimes
 from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower, summarise_records
 from sot_tui.base.disk import Disk
 from sot_tui.fleet.overview import build_agent_list_snapshot
@@ -46,7 +46,7 @@ def write_log(*turns):
 
 def show(*turns, entry=None, ended_at=-20):
     """Return a fleet with a Codex that has had these turns, and that agent."""
-    summary = summarise_records(write_log(*turns), codex_files.FORMAT)
+    summary = summarise_records(write_log(*turns), codex_log.FORMAT)
     session = summary.fill_session_from_summary(Session("codex", "c1", row="r", transcript="/log"), 0)
     session = session._replace(unseen=LastSeenTurnTimes(0, {}).has_unseen_turn(session))
     row = make_row(agent="codex", handle="h", report=StatusReport(DONE, "", REPORT, NOW + ended_at, app="codex"))
@@ -162,5 +162,5 @@ def test_report_line_on_the_screen_of_a_defined_agent_counts_and_finishes_its_tu
 def test_new_engine_finds_a_question_behind_a_long_turn_of_mail(tmp_path):
     log = tmp_path / "log"
     log.write_bytes(write_log(("Go", f"{'a' * 100_000}\n{ASKS}"), (NOTICE, "Noted")))
-    rules = codex_files.FORMAT._replace(is_complete=lambda summary: summary.is_last_turn_outcome_known)
+    rules = codex_log.FORMAT._replace(is_complete=lambda summary: summary.is_last_turn_outcome_known)
     assert TranscriptFollower(Disk()).read_summary(str(log), rules).report_line == "SITREP-QUESTION: merge it?"

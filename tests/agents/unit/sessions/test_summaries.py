@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, strategies as st
 
-from sot_tui.agents.sessions import claude_transcripts, codex_files, copilot_files
+from sot_tui.agents.sessions import claude_transcripts, copilot_files
 from sot_tui.agents.sessions.inferred_sessions import (
     InferredSessionReader,
     InteractiveAgentProcess,
@@ -18,13 +18,13 @@ from sot_tui.agents.sessions.inferred_sessions import (
     match_conversations_to_processes,
 )
 from sot_tui.agents.sessions.session import READ_BYTES, CachedFileReader
-from sot_tui.agents.transcripts.summaries import gemini_log, pi_log, wording
+from sot_tui.agents.transcripts.summaries import codex_log, gemini_log, pi_log, wording
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower, summarise_records
 from sot_tui.base.disk import Disk
 from sot_tui.comm.home import get_current_comm_home
 
 RECORDED = Path(__file__).parents[3] / "data" / "conversations"
-LOGS = [claude_transcripts, codex_files, copilot_files, gemini_log, pi_log]
+LOGS = [claude_transcripts, codex_log, copilot_files, gemini_log, pi_log]
 
 
 class CountingDisk(Disk):
@@ -55,8 +55,14 @@ def call(command):
     return {"type": "assistant", "message": {"content": [block]}}
 
 
-@pytest.mark.parametrize(("name", "log"), [("claude-2.1.358", claude_transcripts), ("codex-0.177.3", codex_files)])
-def test_each_step_of_a_recorded_log_is_reported_however_the_log_grows(tmp_path, name, log):
+@pytest.mark.parametrize(
+    ("name", "log", "steps"),
+    [
+        ("claude-2.1.358", claude_transcripts, ["Writing notes.md", "Running echo"]),
+        ("codex-0.183.0", codex_log, ["Running a script"]),
+    ],
+)
+def test_each_step_of_a_recorded_log_is_reported_however_the_log_grows(tmp_path, name, log, steps):
     data = (RECORDED / f"{name}.jsonl").read_bytes()
     path = tmp_path / "log"
     follower = TranscriptFollower(Disk())
@@ -73,8 +79,8 @@ def test_each_step_of_a_recorded_log_is_reported_however_the_log_grows(tmp_path,
         "ANSWERED",
         "",
     )
-    assert activities & {"Writing notes.md", "Editing notes.md"}
-    assert any(words.startswith("Running echo") for words in activities)
+    for step in steps:
+        assert any(activity.startswith(step) for activity in activities)
 
 
 def test_huge_log_is_read_at_its_ends_and_then_only_where_it_grows(tmp_path):
