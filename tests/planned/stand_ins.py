@@ -138,6 +138,9 @@ class Terminals(KnowsBuiltInAgents):
     def get_start_environment(self, _row):
         return {"FROM": "the agent's start"}
 
+    async def require_environment(self, row):
+        return self.get_start_environment(row)
+
     async def read_screen(self, _row):
         self.on_read()
         return self.screen

@@ -19,7 +19,7 @@ from sot_tui.fleet.values.terminals import RowSnapshot
     ("value", "text"),
     [
         (CommandOutcome(succeeded=True, message="sent"), '{"good": true, "sentence": "sent"}'),
-        (ResumeCommandLine(text="", error="gone"), '{"text": "", "fault": "gone"}'),
+        (ResumeCommandLine(text="", error="gone"), '{"text": "", "fault": "gone", "obstacle": ""}'),
         (Absence(since=5.0, until=None), '{"since": 5.0, "until": 0.0}'),
     ],
     ids=["own keys", "inherited key", "absent time"],
