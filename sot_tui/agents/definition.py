@@ -83,6 +83,19 @@ class ServerArguments(NamedTuple):
     settings: Argv
     """Options that take a value and may precede the subcommand."""
 
+    def extract_settings(self, arguments: Argv) -> list[str]:
+        """Return a client's options that override settings. Its server needs them, since it loads hooks and models."""
+        overrides: list[str] = []
+        remaining = iter(arguments)
+        for arg in remaining:
+            if arg == "--":
+                break
+            if arg in self.settings:
+                overrides += (arg, next(remaining, ""))
+            elif arg.partition("=")[0] in self.settings:
+                overrides.append(arg)
+        return overrides
+
     def find_socket(self, argv: Sequence[str]) -> str:
         """Return the socket that a server's or client's command line names. The shared server names none."""
         return next((arg.removeprefix("unix://") for arg in argv if arg.startswith("unix:///")), "")

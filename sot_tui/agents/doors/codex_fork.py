@@ -14,7 +14,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import codex, conversations
-from sot_tui.agents.doors.own_server import extract_codex_config_arguments
 from sot_tui.agents.installed import AgentUnavailable
 from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
 
@@ -32,7 +31,7 @@ def fork_thread(argv: Argv, environ: Mapping[str, str], folder: str, thread: str
 
     Raises AgentUnavailable and OSError.
     """
-    command = (argv[0], codex.SERVER.command, *extract_codex_config_arguments(argv[1:]))
+    command = (argv[0], codex.SERVER.command, *codex.SERVER.extract_settings(argv[1:]))
     pipe = subprocess.PIPE
     server = subprocess.Popen(
         command, cwd=folder, env=environ, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, start_new_session=True

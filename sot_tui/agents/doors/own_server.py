@@ -54,7 +54,7 @@ def main(agent: str, path: str, program: str, *arguments: str) -> None:
     while _is_socket_listening(path) and time.monotonic() < deadline:  # the server of the row's previous run
         time.sleep(_POLL_SECS)
     read_end, write_end = os.pipe()
-    server = [program, *(arg.format(socket=path) for arg in table.server), *extract_codex_config_arguments(arguments)]
+    server = [program, *(arg.format(socket=path) for arg in table.server), *codex.SERVER.extract_settings(arguments)]
     argv = ["/bin/sh", "-c", _WATCHDOG_SCRIPT, "sh", *server]
     watchdog = subprocess.Popen(
         argv, stdin=read_end, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True
@@ -87,23 +87,6 @@ def _wait_for_server(path: str, watchdog: Popen[bytes]) -> bool:
         if not processes.is_family_held_up(watchdog.pid):
             quiet_secs += _POLL_SECS
     return True
-
-
-def extract_codex_config_arguments(arguments: tuple[str, ...]) -> list[str]:
-    """Return the Codex command-line options that override settings, so that they can be passed to its server too.
-
-    The server needs them because it is the process that loads hooks and model providers.
-    """
-    overrides: list[str] = []
-    remaining = iter(arguments)
-    for arg in remaining:
-        if arg == "--":
-            break
-        if arg in codex.SERVER.settings:
-            overrides += (arg, next(remaining, ""))
-        elif arg.partition("=")[0] in codex.SERVER.settings:
-            overrides.append(arg)
-    return overrides
 
 
 def _drop_server_only_settings(arguments: tuple[str, ...]) -> tuple[str, ...]:

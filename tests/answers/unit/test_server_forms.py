@@ -2,10 +2,10 @@
 
 import pytest
 
+from sot_tui.agents import codex
 from sot_tui.agents.channels import server_forms
 from sot_tui.agents.channels.request_form import ReplyToAgentRequest
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, QUESTION, RIGHTS, TOOL, form_from_codex_request
-from sot_tui.agents.doors import own_server
 
 NO_FIELDS = {"message": "Go?", "mode": "form", "requestedSchema": {"properties": {}}}
 ADD = {"path": "/p/new", "kind": {"type": "add"}, "diff": "one\n--- two\n"}
@@ -134,4 +134,4 @@ def test_codex_request_that_cannot_be_shown_can_only_be_refused(method, params, 
 
 @pytest.mark.guard
 def test_prompt_that_looks_like_a_server_setting_is_not_passed_on():
-    assert own_server.extract_codex_config_arguments(("-c", "a=1", "--", "-c", "b=2")) == ["-c", "a=1"]
+    assert codex.SERVER.extract_settings(("-c", "a=1", "--", "-c", "b=2")) == ["-c", "a=1"]
