@@ -266,6 +266,7 @@ class CodexClient:
             self._subscribed[thread_id] = thread
             # Resuming subscribes us. Any further field would override the thread's settings.
             self._call_method_noting_error("thread/resume", threadId=thread_id, excludeTurns=True)
+            self._changed.add(thread_id)  # its requests follow that reply, and are received with the next one
         elif not _get_blocking_request_kind(thread) and thread_id in self._subscribed:
             del self._subscribed[thread_id]
             self._call_method_noting_error("thread/unsubscribe", threadId=thread_id)

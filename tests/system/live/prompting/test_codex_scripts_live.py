@@ -1,6 +1,7 @@
 """The real Codex with its default model, which runs its tools from scripts and asks without waiting."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -37,15 +38,15 @@ def test_line_and_conversation_tell_of_the_steps_of_a_script(machine, session, p
     wait = "until [ -e go ]; do sleep 0.2; done"
     codex.api.script.append(codex_script(run("expr 6 \\* 7"), run("ls nothing"), patch, run(wait)))
     codex.submit_prompt("work")
-    line = codex.wait_for_state("working", f"Running {wait}")
-    machine.write(f"{line['session']['folder']}/go", "")
+    folder = Path(codex.wait_for_state("working", f"Running {wait}")["root"])
+    (folder / "go").touch()
     codex.wait_for_state("done")
 
     (log,) = (machine.home / ".codex/sessions").rglob("*.jsonl")
     found = logs.open_transcript("codex", str(log), "").read_page_before(None).entries
     results = {entry.id: entry for entry in found if entry.kind == entries.RESULT}
     calls = [entries.label_tool_call_with_outcome(e, results.get(e.id)) for e in found if e.kind == entries.CALL]
-    notes = f"{line['session']['folder']}/notes.md"
+    notes = str(folder / "notes.md")
     expected = [("Ran", "expr 6 \\* 7"), ("Tried", "ls nothing"), ("Edited", notes), ("Ran", wait)]
     assert [(call.verb, call.text) for call in calls] == expected
     assert results[calls[0].id].text == "42"
