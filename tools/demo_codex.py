@@ -61,6 +61,11 @@ class SimulatedCodex(SimulatedAgent[RolloutWriter]):
             if message.get("method") == demo_codex_server.RUN_TURN:
                 self.prompts.append(message["params"]["text"])
 
+    def simulate_command(self, command: str, output: str, seconds: float = 0) -> None:
+        self._server.send(method=demo_codex_server.SET_COMMANDS, params={"commands": [command]})
+        super().simulate_command(command, output, seconds)
+        self._server.send(method=demo_codex_server.SET_COMMANDS, params={"commands": []})
+
     def end_turn(self, answer: str) -> None:
         super().end_turn(answer)
         self._server.send(method=demo_codex_server.END_TURN, params={"text": answer})

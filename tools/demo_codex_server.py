@@ -1,6 +1,6 @@
 """The server of the simulated Codex: one thread, and the calls with which the engine watches, prompts and wakes it.
 
-The terminal plays the turns, so three methods exist only here. The engine's watchdog ends this process.
+The terminal plays the turns, so four methods exist only here. The engine's watchdog ends this process.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 OPEN_THREAD = "demo/openThread"
 RUN_TURN = "demo/runTurn"
+SET_COMMANDS = "demo/setCommands"
 END_TURN = "demo/endTurn"
 _TEXT_FRAME = 0x81
 _WIDE_LENGTHS = {126: 2, 127: 8}
@@ -72,6 +73,8 @@ class CodexServer(socketserver.ThreadingUnixStreamServer):
         """The newest comes first."""
         self._queue: list[dict[str, Any]] = []
         """The user messages that wait for a turn."""
+        self._commands: list[str] = []
+        """The running commands. The log does not tell of them yet."""
 
     @property
     def _is_active(self) -> bool:
@@ -96,6 +99,8 @@ class CodexServer(socketserver.ThreadingUnixStreamServer):
         """Return a call's result, or None if it is not simulated."""
         if method == OPEN_THREAD:
             self._open_thread(params["threadId"])
+        elif method == SET_COMMANDS:
+            self._commands = params["commands"]
         elif method == END_TURN:
             self._end_turn(params["text"])
         elif method in {"turn/start", "thread/queue/add"}:
@@ -109,12 +114,13 @@ class CodexServer(socketserver.ThreadingUnixStreamServer):
     def _read(self, method: str) -> dict[str, Any] | None:
         status = {"type": "active" if self._is_active else "idle"}
         thread = {"id": self._thread_id, "cwd": os.getcwd(), "status": status, "updatedAt": self._updated_at}
+        commands = [{"processId": str(number), "command": line} for number, line in enumerate(self._commands)]
         results: dict[str, dict[str, Any]] = {
             "initialize": {},
             "thread/loaded/list": {"data": [self._thread_id] if self._thread_id else []},
             "thread/read": {"thread": thread},
             "thread/turns/list": {"data": self._turns},
-            "thread/backgroundTerminals/list": {"data": []},
+            "thread/backgroundTerminals/list": {"data": commands},
             # A model may put off a notice within its turn. The engine then repeats it after the turn.
             "thread/inject_items": {},
         }

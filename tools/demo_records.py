@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pathlib import Path
 
-VERSION = "2.1.358"
+VERSION = "2.1.361"
 MODEL = "claude-opus-5-6"
-CODEX_VERSION = "0.177.4"
+CODEX_VERSION = "0.183.0"
+CODEX_MODEL = "gpt-6.3-astra"
 TOOL_REJECTED_TEXT = "The user doesn't want to proceed with this tool use. The tool use was rejected."
+_SCRIPT_HEADER = "Script completed\nWall time 0.1 seconds\nOutput:\n"
 
 
 def _format_timestamp(seconds: float) -> str:
@@ -96,6 +98,8 @@ class RolloutWriter:
         self._folder = folder
         self._thread_id = thread_id
         self._turn_id = ""
+        self._commands: dict[str, str] = {}
+        """The running commands, by the id of their script's call."""
         sessions = home / ".codex/sessions"
         new_path = sessions / time.strftime(f"%Y/%m/%d/rollout-%Y-%m-%dT%H-%M-%S-{thread_id}.jsonl")
         self.path = next(sessions.glob(f"*/*/*/rollout-*-{thread_id}.jsonl"), new_path)
@@ -106,24 +110,40 @@ class RolloutWriter:
             self._append("session_meta", id=self._thread_id, cwd=folder, cli_version=CODEX_VERSION, source="vscode")
         self._turn_id = str(uuid.uuid4())
         self._append("event_msg", type="task_started", turn_id=self._turn_id)
-        self._append("turn_context", turn_id=self._turn_id, cwd=folder, approval_policy="on-request")
+        self._append("turn_context", turn_id=self._turn_id, cwd=folder, approval_policy="on-request", model=CODEX_MODEL)
         self._append("response_item", type="message", role="user", content=[{"type": "input_text", "text": text}])
+        self._append_item(type="UserMessage", id=str(uuid.uuid4()), content=[{"type": "text", "text": text}])
 
     def add_command(self, command: str) -> str:
-        """Record a call of the shell tool, and return its id."""
+        """Record a script that runs one command, and return the id of its call."""
         call_id = f"call_{uuid.uuid4().hex}"
-        arguments = json.dumps({"cmd": command})
-        self._append("response_item", type="function_call", name="exec_command", arguments=arguments, call_id=call_id)
+        self._commands[call_id] = command
+        script = f"text((await tools.exec_command({json.dumps({'cmd': command})})).output);"
+        self._append("response_item", type="custom_tool_call", call_id=call_id, name="exec", input=script)
         return call_id
 
     def add_tool_result(self, call_id: str, output: str) -> None:
-        framed = f"Process exited with code 0\nOutput:\n{output}"
-        self._append("response_item", type="function_call_output", call_id=call_id, output=framed)
+        """Record the command, which Codex does only once it has ended, and then what its script printed."""
+        self._append_item(
+            type="CommandExecution",
+            id=f"exec-{uuid.uuid4()}",
+            command=["/bin/bash", "-lc", self._commands.pop(call_id)],
+            cwd=self._folder.as_uri(),
+            status="completed",
+            aggregated_output=output,
+            exit_code=0,
+        )
+        parts = [{"type": "input_text", "text": text} for text in (_SCRIPT_HEADER, output)]
+        self._append("response_item", type="custom_tool_call_output", call_id=call_id, output=parts)
 
     def add_answer(self, text: str) -> None:
         """Record the answer that ends a turn."""
+        self._append_item(type="AgentMessage", id=str(uuid.uuid4()), content=[{"type": "Text", "text": text}])
         self._append("response_item", type="message", role="assistant", content=[{"type": "output_text", "text": text}])
         self._append("event_msg", type="task_complete", turn_id=self._turn_id, last_agent_message=text)
+
+    def _append_item(self, **item: object) -> None:
+        self._append("event_msg", type="item_completed", thread_id=self._thread_id, turn_id=self._turn_id, item=item)
 
     def _append(self, kind: str, **payload: object) -> None:
         _append_record(self.path, {"timestamp": _format_timestamp(time.time()), "type": kind, "payload": payload})
