@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import os
 import signal
-import subprocess
 import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -19,6 +18,7 @@ from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from subprocess import Popen
     from typing import Any
 
     from sot_tui.agents.definition import Argv
@@ -31,6 +31,8 @@ def fork_thread(argv: Argv, environ: Mapping[str, str], folder: str, thread: str
 
     Raises AgentUnavailable and OSError.
     """
+    import subprocess  # noqa: PLC0415  (slow to import)
+
     command = (argv[0], codex.SERVER.command, *codex.SERVER.extract_settings(argv[1:]))
     pipe = subprocess.PIPE
     server = subprocess.Popen(
@@ -54,7 +56,7 @@ def fork_thread(argv: Argv, environ: Mapping[str, str], folder: str, thread: str
     return fork
 
 
-def _call(server: subprocess.Popen[bytes], method: str, **params: object) -> dict[str, Any]:
+def _call(server: Popen[bytes], method: str, **params: object) -> dict[str, Any]:
     """Return the reply to a request, or {} if the server ends first."""
     if not (server.stdin and server.stdout):
         return {}
