@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import Argv
     from sot_tui.agents.project_rules import AgentInProject
     from sot_tui.agents.sandboxes.interface import AgentSandbox
-    from sot_tui.agents.sessions.session import CachedFileReader, Session
+    from sot_tui.agents.sessions.session import AsyncQuestion, CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
 
 QUEUE_SECS = 20.0
@@ -55,6 +55,11 @@ class CodexAdapter(AgentAdapter):
         from sot_tui.agents.sessions import codex_files
 
         return codex_files.find_pending_plan(files, session, environ)
+
+    def format_answer(self, question: AsyncQuestion, answer: str) -> str:
+        from sot_tui.agents.sessions import codex_questions
+
+        return codex_questions.format_answer(question, answer)
 
     def queue_message(self, session: Session, message: str) -> bool:
         """Run `codex queue` with the session's own executable and config folder."""

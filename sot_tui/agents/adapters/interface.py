@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.project_rules import AgentInProject
     from sot_tui.agents.report import StatusReport
     from sot_tui.agents.sandboxes.interface import AgentSandbox
-    from sot_tui.agents.sessions.session import CachedFileReader, Session
+    from sot_tui.agents.sessions.session import AsyncQuestion, CachedFileReader, Session
     from sot_tui.agents.transcripts.events import TranscriptFormat
 
 
@@ -91,6 +91,10 @@ class AgentAdapter:
     ) -> ProposedPlan | None:
         """Return a plan that may await approval in a menu. In our own terminals, the caller checks the screen."""
         return None
+
+    def format_answer(self, question: AsyncQuestion, answer: str) -> str:
+        """Return the message from the user that answers a question for which the agent has not waited."""
+        return answer
 
     def queue_message(self, session: Session, message: str) -> bool:
         """Put text in the agent's own queue by running its program, and return whether it was accepted."""

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.channels.request_form import DECLINED
 from sot_tui.agents.report import NAME_LIMIT
-from sot_tui.agents.sessions import codex_questions
 from sot_tui.agents.sessions.session import BY_SERVER
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller.replying import SentAnswer
@@ -55,7 +54,8 @@ async def _answer(
     sessions.answered_questions[session.id, question.id] = core.home.clock.now()
     is_sent = False
     try:
-        is_sent = await _send_message(core, sessions, session, codex_questions.format_answer(question, answer))
+        message = get_adapter(session.agent).format_answer(question, answer)
+        is_sent = await _send_message(core, sessions, session, message)
     finally:
         if not is_sent:
             sessions.answered_questions.pop((session.id, question.id), None)

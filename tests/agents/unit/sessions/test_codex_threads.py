@@ -350,6 +350,7 @@ def test_newest_served_thread_gets_the_one_free_terminal_in_its_folder(scene, se
     for pid, folder in ((500, "/p"), (600, "/p"), (601, "/other")):
         scene.processes.add(pid, "codex", terminal=f"pts/{pid}", cwd=folder)
     scene.processes.add(602, "codex", "--remote", f"unix://{scene.folder}/private", terminal="pts/602")
+    scene.processes.add(603, "codex", "--no-daemon", terminal="pts/603")
     assert {session.id: session.pid for session in scene.scan()} == {"t1": 500, "old": 0, "new": 600}
 
 
