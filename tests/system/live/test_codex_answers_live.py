@@ -166,11 +166,8 @@ def test_each_request_of_one_script_gets_its_own_answer(machine, codex):
     commands = json.dumps([command(f"touch {name}").arguments for name in ("allowed", "refused")])
     both_at_once = f"await Promise.allSettled({commands}.map(command => tools.exec_command(command)));"
     codex.prompt("all three", codex_script(both_at_once, add_file_in_codex(".git/edited", "new")))
-    digits = {"touch allowed": 1, "touch refused": 0, "edited": 1}
-    while digits:
-        need = codex.request()
-        (subject,) = (subject for subject in digits if subject in need["title"])
-        codex.answer(need, digits.pop(subject), here=True)
+    for subject, digit in {"touch refused": 0, "touch allowed": 1, "edited": 1}.items():
+        machine.run("answer", codex.terminal.wait_for_request(subject)["id"], str(digit))
     codex.rests()
     assert [(machine.project / name).exists() for name in ("allowed", "refused", ".git/edited")] == [True, False, True]
 

@@ -7,8 +7,9 @@ from functools import reduce
 
 import pytest
 
-from sot_tui.agents.sessions import claude_transcripts, codex_files
+from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.transcripts import claude_records, codex_records, events
+from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
 from tests.support.polling import until
 from tests.system.live.fake_api import REPLY, ToolCall
@@ -22,7 +23,7 @@ MESSAGE = "The page has moved."
 NOTED = "Noted."
 LOGS = {
     "claude": (".claude/projects/*/{}.jsonl", claude_records.FORMAT, claude_transcripts.FORMAT),
-    "codex": (".codex/sessions/*/*/*/*{}.jsonl", codex_records.FORMAT, codex_files.FORMAT),
+    "codex": (".codex/sessions/*/*/*/*{}.jsonl", codex_records.FORMAT, codex_log.FORMAT),
 }
 
 

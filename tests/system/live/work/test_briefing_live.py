@@ -20,6 +20,8 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(600), pytest.mark.shorten(re
 both_agents = pytest.mark.parametrize("agent", ["claude", "codex"])
 
 OPENING = "You work on the task shop/job0."
+REPORT = {"job0": "SITREP: nothing had to change"}
+"""A task that changes nothing needs the user unless it gives a report."""
 MESSAGES = {
     "'It is now `net_price`'": "It is now `net_price`",
     r"'Match \d+ in C:\\temp\'": "Match \\d+ in C:\\\\temp\\",
@@ -47,6 +49,7 @@ def test_messages_about_code_leave_the_sandbox_and_a_refusal_names_its_cause(mac
     api = apis[agent]
     texts = [*MESSAGES, "--file job", '"`cat job`"']
     api.script = [run_in(agent, f"{QUOTED_COMMAND} send @operator {text}", outside=agent == "codex") for text in texts]
+    api.replies = REPORT
     machine.start()
     night.plan_list("- job0", "--mode", "sandbox", "--agent", agent)
     wait_for_phase(night, "to_review")
@@ -115,6 +118,7 @@ def test_refused_question_tool_says_how_to_ask(machine, subscribe):
     options = [{"label": label, "description": label} for label in ("Red", "Blue")]
     colour = {"question": "Which colour?", "header": "Colour", "options": options, "multiSelect": False}
     api.script = [ToolCall("AskUserQuestion", {"questions": [colour]})]
+    api.replies = REPORT
     machine.start()
     night.plan_list("- job0", "--mode", "sandbox")
     wait_for_phase(night, "to_review")
