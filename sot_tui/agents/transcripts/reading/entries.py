@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import json
-import re
 
-from sot_tui.agents.transcripts.summaries.wording import extract_question, extract_shell_command
+from sot_tui.agents.transcripts.summaries.wording import extract_question, extract_shell_command, list_patched_files
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -43,10 +42,10 @@ _VERBS = {
     "google_web_search",
 }
 _VERB_OF_TOOL = {tool: verb for verb, tools in _VERBS.items() for tool in tools.split()}
-_SUBJECT_KEYS = "pattern query file_path filePath notebook_path path dir_path url description task_name input"
+_SUBJECT_KEYS = (
+    "pattern query file_path filePath notebook_path path dir_path url description task_name agent_name input"
+)
 _STRIP_MARKDOWN = str.maketrans("", "", "*`")
-_PATCHED_FILE = re.compile(r"^\*\*\* (?:Add|Update|Delete) File: (.+)", re.MULTILINE)
-"""Captures the path in a patch header such as `*** Update File: src/app.py`."""
 _MAX_PAGES = 200
 _ENTRY_OVERHEAD_CHARS = 20
 
@@ -166,11 +165,9 @@ def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> Transcr
     """Build the entry for a tool call, with a verb such as "Ran" and a subject such as the command."""
     verb = _VERB_OF_TOOL.get(tool.lower(), USED)
     subject = _summarize_tool_arguments(arguments)
-    if tool == "apply_patch" or subject.startswith("apply_patch"):
-        files = _PATCHED_FILE.findall(subject)
-        if files:
-            verb = EDITED
-            subject = "\n".join(files)
+    if files := list_patched_files(tool, arguments):
+        verb = EDITED
+        subject = "\n".join(files)
     return TranscriptEntry(CALL, f"{tool} {subject}".strip() if verb == USED else subject, id=call_id, verb=verb)
 
 

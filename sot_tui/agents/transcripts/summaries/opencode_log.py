@@ -24,7 +24,7 @@ seq IN (SELECT seq FROM session_message WHERE session_id = :id AND type IN ('ass
 ORDER BY seq DESC LIMIT 4)) ORDER BY seq"""
 """The last replies, and enough prompts to tell whether the user or mail began the last turns."""
 
-_RUNNING_SUBAGENTS = """SELECT id, title, time_busy FROM session_v2 WHERE parent_id = :id
+_RUNNING_SUBAGENTS = """SELECT id, title FROM session_v2 WHERE parent_id = :id
 AND time_busy > ifnull(time_idle, 0)
 AND time_busy >= (SELECT max(time_created) FROM session_message WHERE session_id = :id AND type = 'user')"""
 """Only those since the last prompt count, because one that was killed may never be marked as idle."""
@@ -50,9 +50,9 @@ def summarise_session(database: Connection, session: str, title: str) -> Convers
             summary = summary.with_turn_interrupted(now)
     if summary.turn == DONE:
         # opencode tells its terminal that it works for as long as a sub-agent does, also one in the background.
-        for child, task, since in database.execute(_RUNNING_SUBAGENTS, {"id": session}).fetchall():
+        for child, task in database.execute(_RUNNING_SUBAGENTS, {"id": session}).fetchall():
             summary = summary._replace(turn=WORKING)
-            summary = summary.with_tool_call(str(child), "agent", {"description": task}, parse_timestamp(since, 1000))
+            summary = summary.with_tool_call(str(child), "subagent", {"description": task}, summary.since)
     return summary
 
 

@@ -22,7 +22,7 @@ _VERBS = (
     ("Writing", "write write_file create", "file_path filePath path"),
     ("Searching for", "grep glob rg find grep_search websearch web_search google_web_search", "pattern query"),
     ("Fetching", "webfetch web_fetch", "url prompt"),
-    ("Delegating:", "agent task spawn_agent", "description task_name"),
+    ("Delegating:", "agent task spawn_agent subagent invoke_agent", "description task_name agent_name"),
 )
 """A verb, the names of the tools that it describes, and the arguments that may hold its object."""
 _MAIL_NOTICE_TITLE = r"(?i)^\[sot-comm\]|^(?:check|read|poll|run)\w* .*(?:comm-poll|sot-tui poll|sot-comm mail)"
@@ -71,12 +71,8 @@ def describe_tool_call(tool: str, arguments: object, default_verb: str = "Using"
     if question:
         return f"Asking: {question}"
     command = extract_shell_command(arguments)
-    # A patch arrives as a tool call or as a shell command. Either way, the file is named only inside the patch.
-    if tool == "apply_patch" or command.startswith("apply_patch"):
-        patch = command or get_nested_text(arguments, "input") or get_nested_text(arguments)
-        patched = re.search(_PATCHED_FILE, patch)
-        if patched:
-            return to_one_line(f"Editing {os.path.basename(patched[1])}")
+    if patched := list_patched_files(tool, arguments):
+        return to_one_line(f"Editing {os.path.basename(patched[0])}")
     for verb, tools, keys in _VERBS:
         if tool.lower() in tools.split():
             values = (get_nested_text(arguments, key) for key in keys.split())
@@ -86,6 +82,16 @@ def describe_tool_call(tool: str, arguments: object, default_verb: str = "Using"
                 return to_one_line(f"{verb} {os.path.basename(subject) if is_path else subject}")
     # Any other tool is shown by name. An MCP tool's name has the form `mcp__server__tool`.
     return to_one_line(f"{default_verb} {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
+
+
+def list_patched_files(tool: str, arguments: object) -> list[str]:
+    """Return the files in a patch, which GPT models send as a tool call or a shell command. Only its text has them."""
+    command = extract_shell_command(arguments)
+    if tool not in {"apply_patch", "patch"} and not command.startswith("apply_patch"):
+        return []
+    texts = (command, get_nested_value(arguments, "input"), get_nested_value(arguments, "patchText"), arguments)
+    patch = next((text for text in texts if text and isinstance(text, str)), "")
+    return re.findall(_PATCHED_FILE, patch)
 
 
 def extract_shell_command(arguments: object) -> str:

@@ -18,6 +18,7 @@ from sot_tui.agents.sessions.inferred_sessions import (
     match_conversations_to_processes,
 )
 from sot_tui.agents.sessions.session import READ_BYTES, CachedFileReader
+from sot_tui.agents.transcripts.reading.entries import build_tool_call_entry
 from sot_tui.agents.transcripts.summaries import codex_log, gemini_log, pi_log, wording
 from sot_tui.agents.transcripts.summaries.follower import TranscriptFollower, summarise_records
 from sot_tui.base.disk import Disk
@@ -178,6 +179,24 @@ def copilot(kind, **data):
 def test_turn_is_read_from_the_logs_of_other_agents(log, records, turn, words):
     summary = summarise_records(lines(*records), log.FORMAT)
     assert (summary.turn, summary.current_activity_text or summary.error or summary.answer) == (turn, words)
+
+
+PATCH = "*** Begin Patch\n*** Add File: src/a.py\n+pass\n*** Delete File: b.py\n*** End Patch"
+
+
+@pytest.mark.parametrize(
+    ("tool", "arguments", "activity", "entry"),
+    [
+        ("patch", {"patchText": PATCH}, "Editing a.py", "Edited src/a.py\nb.py"),
+        ("apply_patch", PATCH, "Editing a.py", "Edited src/a.py\nb.py"),
+        ("subagent", {"agent": "general", "description": "Read on"}, "Delegating: Read on", "Used subagent Read on"),
+        ("invoke_agent", {"agent_name": "scout", "prompt": "Go"}, "Delegating: scout", "Used invoke_agent scout"),
+    ],
+)
+def test_patch_or_delegation_of_other_agents_names_its_subject(tool, arguments, activity, entry):
+    call = build_tool_call_entry("t", tool, arguments)
+    assert wording.describe_tool_call(tool, arguments) == activity
+    assert f"{call.verb} {call.text}" == entry
 
 
 KEYS = st.sampled_from(
