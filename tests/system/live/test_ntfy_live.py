@@ -13,6 +13,7 @@ from tests.answers.questions.ntfy_server import TOPIC, Phone, button_labels
 from tests.answers.questions.question_sessions import COMMAND, QuestionSession
 from tests.answers.questions.test_phone import run_request
 from tests.support.polling import until
+from tests.system.live.prompting.test_codex_scripts_live import QUESTION, SLEEP
 
 __all__ = ["claude"]
 pytestmark = [
@@ -92,6 +93,19 @@ def test_each_permission_push_is_cleared_once_tapped_confirmed_or_answered_local
     assert all(label.startswith("No") for label in button_labels(push))
     machine.run("answer", machine.answerable_requests()[0]["id"], "1")
     hook.result()
+    phone.wait_for_removal(push)
+
+
+def test_question_after_which_codex_works_on_is_answered_with_a_tap(ntfy, machine, session):
+    ntfy.start()
+    machine.run("notify", "answers", "on")
+    codex = session("codex")
+    codex.api.script += [QUESTION, SLEEP]
+    codex.submit_prompt("work")
+    phone = Phone(ntfy.url)
+    push = phone.wait_for_push("Which colour?")
+    phone.tap(push, "Blue")
+    codex.wait_for_text("Re: Which colour?")
     phone.wait_for_removal(push)
 
 

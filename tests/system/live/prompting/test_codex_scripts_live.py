@@ -93,6 +93,13 @@ def test_urgent_message_outlasts_the_turn(machine, session, arguments):
     codex.wait_for_state("done")
 
 
+def test_question_is_pushed_while_it_works_on(topic, session):
+    codex = session("codex")
+    codex.api.script += [QUESTION, SLEEP]
+    codex.submit_prompt("work")
+    until(lambda: topic.bodies == ["Which colour?"], lambda: topic.bodies)
+
+
 @everywhere
 def test_sleep_and_sub_agents_are_work(machine, session, place):
     codex = session("codex", place)
