@@ -67,7 +67,7 @@ def test_new_agent_gets_the_exports_of_its_own_repository_or_of_no_project(user,
 
 def test_user_who_exports_nothing_is_not_asked(user):
     user.set_start_up("export API_KEY=old ROLLING=$$", "export API_KEY=old ROLLING=$fish_pid")
-    kept = record(user, FROM_AN_EDITOR="1", **export(user.project))
+    kept = record(user, FROM_AN_EDITOR="1", **export(user.project, ROLLING="1"))
     user.set_start_up("export API_KEY=new ROLLING=$$", "export API_KEY=new ROLLING=$fish_pid")
     restored = restore(user, kept)
     assert (restored.describe_obstacle(), restored.environ["API_KEY"]) == ("", "new")

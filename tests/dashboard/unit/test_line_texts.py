@@ -89,6 +89,14 @@ async def test_line_says_how_its_agent_ended_badly(prepare, words):
     assert words in wording.format_agent_summary(window.scene.fleet, window.entry("api"), NOW)
 
 
+async def test_held_agent_needs_the_user_and_its_line_says_why():
+    window = Window({"api": "-"})
+    change_row(window.scene, "api", is_held=True, start_error="held: it would lack KEY")
+    line = window.entry("api")
+    assert line.why is AttentionReason.HELD
+    assert wording.format_agent_summary(window.scene.fleet, line, NOW) == "Held: it would lack KEY"
+
+
 async def test_line_says_that_a_prompt_did_not_reach_its_ended_agent():
     window = Window({"api": "-"})
     line = window.entry("api")._replace(why=AttentionReason.UNDELIVERED)

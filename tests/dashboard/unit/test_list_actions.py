@@ -41,6 +41,15 @@ async def test_command_is_run_again_only_after_a_confirmation():
         assert len(sent(window, commands.ResumeRow)) == choice
 
 
+async def test_agent_that_would_lack_a_variable_is_run_again_only_after_a_confirmation():
+    window = Window({"api": "-"})
+    window.scene.answers[commands.GetResumeCommand] = commands.ResumeCommandLine("claude", obstacle="it would lack KEY")
+    for choice in (0, 1):
+        window.screen.choices = [choice]
+        await lifecycle.restart_ended_agent(window.screen, window.entry("api"), tuple)
+        assert [command.accepted for command in sent(window, commands.ResumeRow)] == ["it would lack KEY"] * choice
+
+
 async def test_run_again_starts_nothing_if_the_command_is_unknown():
     window = Window({"api": "-"})
     window.scene.answers[commands.GetResumeCommand] = commands.ResumeCommandLine("", error="its folder is gone")
