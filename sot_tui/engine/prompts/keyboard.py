@@ -105,6 +105,9 @@ class TypingOrPluginRoute:
         return self._chosen.route_id
 
     async def check_readiness(self) -> PromptReadiness:
+        reported = await self._plugin.check_readiness()
+        if reported.busy or reported.obstacle:
+            return reported
         readiness = await self._typing.check_readiness()
         may_be_drawing = self._is_starting and readiness.obstacle == input_box.NO_BOX
         if not readiness.obstacle or readiness.obstacle in _PASSING_OBSTACLES or may_be_drawing:
