@@ -133,7 +133,7 @@ def test_list_is_accurate_for_a_copilot_that_never_joined(machine, set_up):
 
 @pytest.mark.parametrize(
     ("command", "ready"),
-    [("gemini --skip-trust", "Type your message"), ("pi", "128k"), ("opencode --standalone", "Sonnet")],
+    [("gemini --skip-trust", "Type your message"), ("pi", "(auto)"), ("opencode --standalone", "Anthropic")],
 )
 def test_agent_that_only_keeps_a_log_is_listed_from_its_first_prompt(machine, set_up, command, ready):
     set_up(command.split()[0])
