@@ -30,8 +30,8 @@ def test_list_is_accurate_for_a_session_that_never_joined(machine, set_up, comma
     line = session.wait_for_state("idle", handle=None, cwd=str(machine.project), tmux_pane="%0")
     machine.start()
     session.submit_prompt("please make one")
-    if "--no-daemon" in command:  # its log does not say that it asks
-        session.wait_for_state("working", "touch one", word="working?", needs_you=None)
+    if "--no-daemon" in command:  # its log says neither that it asks nor what a script is about to run
+        session.wait_for_state("working", "running, or asking to run", word="working?", needs_you=None)
     else:
         session.wait_for_state("blocked", needs_you="blocked")
     session.wait_for_text("1. Yes")
