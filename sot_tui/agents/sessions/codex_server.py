@@ -308,7 +308,9 @@ class CodexClient:
             # A sub-agent's thread is not listed as a session, so its request is shown under the thread above it.
             candidates = (thread_id, parent, get_nested_text(thread, "sessionId"))
             main = next((candidate for candidate in candidates if self.has_thread(candidate)), thread_id)
-            asker = (get_nested_text(thread, "agentNickname") or thread_id) if parent else ""
+            # As in Codex's dialog, a sub-agent that has a path, such as `/root/tests`, is named by that.
+            path = get_nested_text(thread, "source", "subAgent", "thread_spawn", "agent_path")
+            asker = (path or get_nested_text(thread, "agentNickname") or thread_id) if parent else ""
             since = parse_timestamp(params.get("startedAtMs"), 1000) or self._clock.now()
             self.requests[number] = ServerRequest(
                 number=number,
