@@ -188,7 +188,9 @@ class CodexClient:
         match parse_slash_command(text):
             case None:
                 content = [{"type": "localImage", "path": path} for path in images] + _build_text_input(text)
-                self.call_method("turn/start", threadId=thread_id, input=content, clientUserMessageId=message_id)
+                self.call_method(
+                    "turn/start", threadId=thread_id, input=content, clientUserMessageId=message_id, turnTrigger="user"
+                )
             case ("compact", ""):
                 self.call_method("thread/compact/start", threadId=thread_id)
             case ("rename", name) if name:
@@ -204,7 +206,7 @@ class CodexClient:
 
     def send_user_message(self, thread_id: str, text: str) -> None:
         # The server adds the message to a running turn, so this cannot miss a turn that has just begun or ended.
-        self.call_method("turn/start", threadId=thread_id, input=_build_text_input(text))
+        self.call_method("turn/start", threadId=thread_id, input=_build_text_input(text), turnTrigger="user")
 
     def interrupt_turn(self, thread_id: str) -> bool:
         turns = self._fetch_turns(get_nested_value(self.call_method("thread/read", threadId=thread_id), "thread"))
