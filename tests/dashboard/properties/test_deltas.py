@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from sot_tui.agents.report import BackgroundTask, StatusReport
 from sot_tui.agents.sessions.handle_links import HandleSessionLink
-from sot_tui.agents.sessions.session import Session
+from sot_tui.agents.sessions.session import AsyncQuestion, Session
 from sot_tui.agents.sessions.usage import RateLimitWindow, SessionUsage
 from sot_tui.base import json_values
 from sot_tui.base.git.check import CheckState, PassEvidence, TurnEnd, WorkCheck, WorkDoubts
@@ -74,6 +74,7 @@ MAIL = st.builds(
     asked=st.tuples(ASKED),
 )
 ASIDE = st.builds(AgentStateWhenSnoozed, TEXT, TEXT, COUNT, TEXT)
+ASYNC_QUESTION = st.builds(AsyncQuestion, TEXT, NUMBER, TEXT, st.tuples(TEXT))
 REPORT = st.builds(
     StatusReport, TEXT, TEXT, TEXT, NUMBER, parts=st.tuples(st.builds(BackgroundTask, TEXT, TEXT, TEXT, NUMBER))
 )
@@ -169,7 +170,9 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     rows=mapping(ROW),
     mail_notice_failures=mapping(UNWOKEN),
     stalled_mail=mapping(UNWOKEN),
-    sessions=mapping(st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER)),
+    sessions=mapping(
+        st.builds(Session, TEXT, TEXT, report=REPORT, usage=USAGE, finished=NUMBER, questions=st.tuples(ASYNC_QUESTION))
+    ),
     session_links=mapping(st.builds(HandleSessionLink, TEXT, TEXT, st.booleans())),
     requests=mapping(REQUEST),
     git=mapping(GIT),
