@@ -94,6 +94,8 @@ def _build_session(home: Path, name: str, turn: SampleTurn) -> Session:
     report = StatusReport({"?": BLOCKED, "*": WORKING, "e": WORKING}.get(turn.state, IDLE), "", FILE, NOW - 95)
     session = Session(turn.agent, name, f"/src/{name}", report=report, place=turn.place)
     session = summarise(home, name, turn).fill_session_from_summary(session, 0)
+    if session.activity == codex_log.RUNNING_SCRIPT:  # only Codex's server names the command
+        session = session._replace(activity=f"Running {turn.text}")
     return session._replace(reported_at=0.0)  # the transcript has the real time
 
 
