@@ -19,6 +19,9 @@ _QUOTED_LINE = re.compile(r"(?m)^>.*")
 _ROOT_FOLDERS = "bin|boot|dev|etc|home|lib|media|mnt|opt|private|proc|root|sbin|srv|sys|tmp|usr|var|Users|Volumes"
 _LITERAL_SLASH = re.compile(rf"\s*/(?:(?![\w:-]+(?:\s|\Z))|(?:{_ROOT_FOLDERS})(?:\s|\Z))")
 """A leading slash that starts no slash command, as in `/etc/hosts is wrong` or `/tmp is full`."""
+_TAB_OR_CONTROL = re.compile(r"[\x00-\x09\x0b\x0c\x0e-\x1f\x7f-\x9f]")
+_IMAGE_NAME_AT_LINE_END = re.compile(r"""(?im)\.(?:png|jpe?g|gif|webp)['"]?\s*$""")
+_EXIT_WORDS = frozenset({"exit", "quit", ":q", ":q!", ":wq", ":wq!"})
 
 
 class Attachment(NamedTuple):
@@ -71,6 +74,15 @@ def escape_quoted_paths(text: str) -> str:
 
 def has_quotation(text: str) -> bool:
     return _QUOTED_LINE.search(text) is not None
+
+
+def is_altered_by_typing(text: str) -> bool:
+    """Return whether a text would not reach the model as it is, if it were pasted into Claude Code's input box.
+
+    Tabs become spaces, and control characters cannot be pasted. A line that ends with an image's name is replaced by
+    the image, or moved to the end if there is none. A word such as `exit` ends the session.
+    """
+    return bool(_TAB_OR_CONTROL.search(text) or _IMAGE_NAME_AT_LINE_END.search(text)) or text.strip() in _EXIT_WORDS
 
 
 def is_slash_command(text: str) -> bool:

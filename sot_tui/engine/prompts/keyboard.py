@@ -27,6 +27,7 @@ from sot_tui.wake.policy import USER_TYPING_SECS
 
 if TYPE_CHECKING:
     import asyncio
+    from collections.abc import Awaitable, Callable
 
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.agents.input_boxes import InputBoxStyle
@@ -89,16 +90,27 @@ class TypingRoute:
 
 
 class TypingOrPluginRoute:
-    """Types a prompt, unless the user has left the terminal in a state that would hold it up until they return.
+    """Types a prompt, unless Enter would not submit it, or the terminal would hold it up until the user returns.
 
     `check_readiness` makes the choice, so it must be called first.
     """
 
-    def __init__(self, typing: TypingRoute, plugin: PromptRoute, *, is_starting: bool) -> None:
+    def __init__(
+        self,
+        typing: TypingRoute,
+        plugin: PromptRoute,
+        is_enter_rebound: Callable[[], Awaitable[bool]],
+        *,
+        is_starting: bool,
+        waits_for_user: bool,
+    ) -> None:
+        """With `waits_for_user`, a draft or another view is no reason to use the plugin."""
         self._typing = typing
         self._plugin = plugin
         self._chosen: PromptRoute = typing
+        self._is_enter_rebound = is_enter_rebound
         self._is_starting = is_starting
+        self._waits_for_user = waits_for_user
 
     @property
     def route_id(self) -> str:
@@ -108,10 +120,12 @@ class TypingOrPluginRoute:
         reported = await self._plugin.check_readiness()
         if reported.busy or reported.obstacle:
             return reported
-        readiness = await self._typing.check_readiness()
-        may_be_drawing = self._is_starting and readiness.obstacle == input_box.NO_BOX
-        if not readiness.obstacle or readiness.obstacle in _PASSING_OBSTACLES or may_be_drawing:
-            return readiness
+        if not await self._is_enter_rebound():
+            readiness = await self._typing.check_readiness()
+            may_be_drawing = self._is_starting and readiness.obstacle == input_box.NO_BOX
+            will_pass = readiness.obstacle in _PASSING_OBSTACLES or may_be_drawing
+            if not readiness.obstacle or will_pass or self._waits_for_user:
+                return readiness
         self._chosen = self._plugin
         return await self._plugin.check_readiness()
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents import abilities, catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.adapters.server import parse_slash_command
-from sot_tui.agents.prompts import syntax
+from sot_tui.agents.prompts import keybindings, syntax
 from sot_tui.agents.report import IDLE, NO_REPORT, REPORT
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base import paths
@@ -170,11 +170,22 @@ class PromptRouter:
         if agent.row is None:
             return plugin
         typing = TypingRoute(self._rows, agent.row.id, agent_kind, NO_REPORT, plugin, self._stopping, prompt)
-        if plugin.is_refusing_prompts or _is_exact_only_if_typed(prompt):
+        has_attachments = prompt.attach and syntax.list_attachments(prompt.text)
+        if plugin.is_refusing_prompts or has_attachments:
             return typing
-        if syntax.is_slash_command(prompt.text) or _must_not_speak_for_user(prompt):
+        needs_typing = _is_exact_only_if_typed(prompt)
+        if not needs_typing and _is_better_not_typed(prompt):
             return plugin
-        return TypingOrPluginRoute(typing, plugin, is_starting=agent.status(self._core.home.clock.now()).is_starting)
+        home = self._core.home
+        default_folder = catalog.get_agent_definition(agent_kind).default_folder(self._core.environ)
+        config_folder = agent.evidence.session.account or default_folder
+        return TypingOrPluginRoute(
+            typing,
+            plugin,
+            lambda: self._work(keybindings.is_enter_rebound, home.disk, config_folder),
+            is_starting=agent.status(home.clock.now()).is_starting,
+            waits_for_user=needs_typing,
+        )
 
     def _choose_terminal_route(
         self, agent: AgentView, row: RowSnapshot, agent_kind: str, prompt: StoredPrompt
@@ -227,6 +238,11 @@ def _is_exact_only_if_typed(prompt: StoredPrompt) -> bool:
     if prompt.attach and syntax.find_references(prompt.text):
         return True
     return syntax.begins_with_literal_slash(prompt.text) and not syntax.list_mentions(prompt.text)
+
+
+def _is_better_not_typed(prompt: StoredPrompt) -> bool:
+    text = prompt.text
+    return syntax.is_slash_command(text) or syntax.is_altered_by_typing(text) or _must_not_speak_for_user(prompt)
 
 
 def _must_not_speak_for_user(prompt: StoredPrompt) -> bool:

@@ -103,9 +103,14 @@ def show(engine, session, *, in_terminal):
         (make_prompt("see @a.py", attach=True), False, True, "keys"),
         (make_prompt("/etc/hosts is wrong"), False, True, "keys"),
         (make_prompt("/etc/hosts has @~/key"), False, True, "plugin:1"),
+        (make_prompt("all:\n\tmake"), False, True, "plugin:1"),
+        (make_prompt("\x1b[31mred"), False, True, "plugin:1"),
+        (make_prompt("fix logo.PNG\nnow"), False, True, "plugin:1"),
+        (make_prompt(" exit\n"), False, True, "plugin:1"),
+        (make_prompt("exit if logo.png is missing\r\nor empty"), False, True, "keys"),
     ],
 )
-async def test_prompt_is_typed_unless_it_is_a_command_or_may_hold_others_words(
+async def test_prompt_is_typed_unless_it_is_a_command_would_change_or_may_hold_others_words(
     engine, plugin, prompt, refusing, in_terminal, expected
 ):
     await plugin.report(refusing=refusing)
@@ -124,6 +129,39 @@ async def test_plugin_takes_a_prompt_that_typing_would_hold_up(engine, plugin, m
     readiness = await chosen.check_readiness()
     assert chosen.route_id == expected
     assert readiness.obstacle == (obstacle if expected == "keys" else "")
+
+
+async def test_prompt_with_a_mention_waits_for_a_draft(engine, plugin, monkeypatch):
+    monkeypatch.setattr(keyboard, "explain_why_prompt_must_wait", AsyncMock(return_value=DRAFT))
+    await plugin.report()
+    engine.show(session=SESSION)
+    chosen = engine.router.choose_route(engine.agent, make_prompt("see @a.py", attach=True))
+    assert (await chosen.check_readiness()).obstacle == DRAFT
+    assert chosen.route_id == "keys"
+
+
+@pytest.mark.parametrize("text", ["Add coupons", "use @property"])
+@pytest.mark.parametrize(
+    ("context", "bindings", "expected"),
+    [
+        ("Chat", {"enter": "chat:newline", "ctrl+s": "chat:submit"}, "plugin:1"),
+        ("Chat", {"Return": None}, "plugin:1"),
+        ("Chat", {"enter enter": "chat:submit"}, "plugin:1"),
+        ("Chat", {"enter": "chat:submit", "shift+enter": "chat:newline"}, "keys"),
+        ("Confirmation", {"enter": None}, "keys"),
+        ("Chat", ["enter"], "keys"),
+    ],
+)
+async def test_plugin_takes_a_prompt_that_enter_would_not_submit(
+    engine, plugin, monkeypatch, tmp_path, text, context, bindings, expected
+):
+    monkeypatch.setattr(keyboard, "explain_why_prompt_must_wait", AsyncMock(return_value=""))
+    (tmp_path / "keybindings.json").write_text(json.dumps({"bindings": [{"context": context, "bindings": bindings}]}))
+    await plugin.report()
+    engine.show(session=SESSION._replace(account=str(tmp_path)))
+    chosen = engine.router.choose_route(engine.agent, make_prompt(text, attach=True))
+    await chosen.check_readiness()
+    assert chosen.route_id == expected
 
 
 @pytest.mark.parametrize(
