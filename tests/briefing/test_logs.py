@@ -54,6 +54,11 @@ def test_claude_prompt_is_shown_without_tags(logged, shown):
     assert [entry.text for entry in parse_claude_record(prompt(logged))] == shown
 
 
+def test_refusal_through_our_hook_is_shown_as_one():
+    result = {"type": "tool_result", "content": "PermissionRequest hook: The user refused this.", "is_error": True}
+    assert [entry.verb for entry in parse_claude_record(prompt([result]))] == ["Refused:"]
+
+
 def test_codex_conversation_is_shown_without_tags():
     answer = "<proposed_plan>\nRound it.\n</proposed_plan>\n\n<oai-mem-citation>\nMEMORY.md:1\n</oai-mem-citation>"
     records = [

@@ -40,7 +40,8 @@ _STOPPED = re.compile(
 )
 """The output of a tool call that the user stopped, such as `aborted by user`."""
 _REFUSED = re.compile(
-    r"The user (?:doesn't want to proceed|refused this)|(?:exec command|patch) rejected by user"
+    r"(?:PermissionRequest hook: )?The user (?:doesn't want to proceed|refused this)"
+    r"|(?:exec command|patch) rejected by user"
     r"""|\w+ failed.*Rejected\(\\?"(?:rejected by user|The user refused this)"""
 )
 """Both match only at the start of a result, where the agent itself writes, and so never a command's own output."""
@@ -144,7 +145,8 @@ def _parse_codex_output(call_id: str, text: str) -> Iterator[TranscriptEntry]:
     if header.startswith("Script failed"):
         # A call that Codex rejects at once, such as a forbidden command, has no item. This is its only trace.
         error = output.rpartition("Script error:")[2].strip()
-        yield TranscriptEntry(NOTE, truncate_middle(error, TOOL_CHARS), failed=True)
+        if not _REFUSED.match(error):  # the user's refusal does have an item
+            yield TranscriptEntry(NOTE, truncate_middle(error, TOOL_CHARS), failed=True)
     elif not header.startswith("Script "):
         failed = bool(_EXIT_CODE.search(header) if separator else re.search(_BY_USER, header))
         yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)

@@ -45,6 +45,7 @@ def to_line(record):
 
 SCRIPT = response("custom_tool_call", name="exec", input="await tools.exec_command({cmd: 'ls'})")
 FAILED_SCRIPT = [{"text": "Script failed\nWall time 0.1 seconds\nOutput:\n"}, {"text": "Script error:\nforbidden"}]
+REFUSAL = 'Script error:\nexec_command failed: CreateProcess { message: "Rejected(\\"rejected by user\\")" }'
 MOVED = {"/p/a.py": {"type": "update", "move_path": "/p/b.py"}}
 
 
@@ -55,6 +56,7 @@ MOVED = {"/p/a.py": {"type": "update", "move_path": "/p/b.py"}}
         (response("function_call", name="wait", arguments='{"cell_id": "1"}'), []),
         (response("custom_tool_call_output", output='Script completed\nOutput:\n{"chunk_id": "7"}'), []),
         (response("custom_tool_call_output", output=FAILED_SCRIPT), [("note", "", "forbidden", True)]),
+        (response("custom_tool_call_output", output=[FAILED_SCRIPT[0], {"text": REFUSAL}]), []),
         (command("ls", output="a\n"), [("call", "Ran", "ls", False), ("result", "", "a", False)]),
         (command("ls", "failed", "no"), [("call", "Ran", "ls", False), ("result", "", "no", True)]),
         (command("rm a", "declined"), [("call", "Ran", "rm a", False), ("result", "Refused:", "", True)]),
