@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
 ENDED_BY_USER = "ended at the dashboard"
 """Part of `RowSnapshot.end_reason`. It is fixed, as a released terminal has no other record of who ended it."""
+HELD_ADVICE = "export again what you had exported by hand, open sot-tui in that shell"
 LOADING = "it is still loading its conversation"
 LOAD_SECS = 300.0
 """After this long, its log is taken to be out of our sight."""

@@ -11,6 +11,7 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet import needs
+from sot_tui.fleet.terminals import HELD_ADVICE
 from sot_tui.verbs.machines import listings
 from sot_tui.verbs.machines.survey import MultiMachineQuery
 from sot_tui.verbs.shared import fleet_snapshot
@@ -127,6 +128,8 @@ def _format_pending_request(need: dict[str, Any]) -> Iterator[str]:
         yield f"  --text WORDS  {need['words']}"
     if need["kind"] == "proposal":
         yield f"  to read and decide: sot-tui plan @{need['name']}"
+    if need["kind"] == "held" and need["row"]:  # a planned task has no terminal, and is held for other reasons too
+        yield f"  to go on: {HELD_ADVICE}, and run the agent again"
     # `door` is the channel through which sot-tui can deliver an answer.
     if need["where"] and not need["door"]:
         yield f"  answer it where it runs: {need['where']}"

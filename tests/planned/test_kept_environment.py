@@ -37,7 +37,7 @@ def test_environment_outlives_the_engine_and_after_a_reboot_names_what_is_missin
     task_file.write_task_file(home, engine, task_file.TaskFileContents(()))
     until(lambda: processes.is_pid_unused(task.environment.pid))
     environ, lacks = planned_environment.restore_environment(home, engine, task)
-    assert lacks.startswith("it would lack STAGE")
+    assert lacks.startswith("it was planned with STAGE")
     assert "TOKEN" in lacks
     assert (environ["REGION"], "API_KEY" in environ, "GNOME" in lacks) == ("eu", False, False)
     again = engine | {"STAGE": "test", "TOKEN": "made-up"}
@@ -59,7 +59,7 @@ def test_tasks_are_held_after_a_reboot_until_the_variable_is_back(night, machine
     machine.start()
     for stored in task_file.read_task_file(get_current_comm_home(), os.environ).tasks:
         machine.run_engine_command("change_task", id=stored.task.id, when={})
-    night.wait_for(**dict.fromkeys("ab", "held: it would lack DATABASE, as set when it was planned"))
+    night.wait_for(**dict.fromkeys("ab", "held: it was planned with DATABASE, which sot-tui does not store"))
     machine.run_engine_command("change_task", id=later, when={})
     night.wait_for(b="passed")
     machine.stop()
@@ -82,7 +82,7 @@ def test_task_that_a_reboot_interrupted_does_not_go_on_without_its_variable(nigh
     monkeypatch.delenv("DATABASE")
     night.cut_power()
     machine.start()
-    until(lambda: "would lack DATABASE" in night.lines().get("shop/a", {}).get("summary", ""), night.describe)
+    until(lambda: "started with DATABASE" in night.lines().get("shop/a", {}).get("summary", ""), night.describe)
     assert night.heard() == [GATE]
     machine.stop()
     monkeypatch.setenv("DATABASE", "test-db")

@@ -43,9 +43,9 @@ def test_planned_task_takes_no_other_variables_for_its_own_once_its_keeper_is_go
     environ, lack = restore(kept, keeper, {})
     assert (environ["KEY"], lack) == ("planned", "")
     environ, lack = restore(kept, keeper | {"_SOT_KEEPER": "other"}, {"PROVIDER": "new", "LANG": "C"})
-    assert (environ.keys() & {"KEY", "PROVIDER", "LANG"}, "lack KEY" in lack) == ({"LANG"}, True)
+    assert (environ.keys() & {"KEY", "PROVIDER", "LANG"}, "with KEY" in lack) == ({"LANG"}, True)
     assert restore(kept, {}, {"KEY": "file"})[1] == ""
-    assert "lack KEY" in restore(kept | {"set_by_hand": ("KEY",)}, {}, {"KEY": "file"})[1]
+    assert "with KEY" in restore(kept | {"set_by_hand": ("KEY",)}, {}, {"KEY": "file"})[1]
     assert restore(kept | {"shell": "/bin/zsh"}, keeper, {})[1] == "your shell cannot be asked"
 
 

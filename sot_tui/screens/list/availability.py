@@ -251,7 +251,7 @@ class ActionAvailability:
         if name == "queue":
             return "" if agent.queue.prompts else f"No prompts are queued for {line.caption}"
         if name == "reply":
-            return explain_why_cannot_write_to(line)
+            return self._why_cannot_reply(line)
         if name == "mark_seen" and not self._seen.has_unseen_work(line):
             return f"{line.caption} has no finished work to mark as seen"
         if name == "snooze":
@@ -259,6 +259,11 @@ class ActionAvailability:
         if name in {"shell", "changes", "feedback", "review"} and not (agent.is_local and (agent.root or agent.row)):
             return f"{line.caption} has no folder on this machine"
         return self._why_address_cannot_be_copied(line) if name == "copy" else ""
+
+    def _why_cannot_reply(self, line: AgentListEntry) -> str:
+        if line.agent.row and line.agent.row.is_held:
+            return f"{line.caption} is held. Press {key_label_for('run_again')} to run it again"
+        return explain_why_cannot_write_to(line)
 
     def _why_cannot_be_snoozed(self, line: AgentListEntry) -> str:
         machine = self._selection.selected_agent_machine_state
@@ -281,6 +286,8 @@ class ActionAvailability:
         has_conversation = bool(transcript_for_agent(self._selection.selected_agent_machine_state.dashboard, line))
         has_other_view = has_conversation or (row is not None and line.has_result)
         if name == "switch_view" and not has_other_view:
+            if row and row.is_agent and agent.end_reason:  # only a running session tells where its log is
+                return f"{line.caption} is not running. Press {key_label_for('history')} to look for its conversation"
             return f"{line.caption} has no conversation to show"
         if row is None:
             # The agent runs elsewhere. Some actions have a substitute: its tmux pane, its conversation, or a view of

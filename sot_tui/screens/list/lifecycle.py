@@ -141,7 +141,8 @@ def _build_restart_dialog(
         return ConfirmDialog(machine_state, title, facts, "Run", focus_confirm=True)
     warnings = (
         ("Held", command.obstacle),
-        ("Risk", "Its conversation may go to another account or provider"),
+        ("Unknown", "Whether the agent, or a command that it runs, uses these variables"),
+        ("Risk", "If they choose its account or provider, its conversation may go to another"),
         ("Instead", "Export the same values in a shell, open sot-tui there, and run it again"),
         folder,
     )

@@ -25,8 +25,9 @@ from sot_tui.fleet.status.attention import AttentionReason, is_snoozed
 from sot_tui.fleet.status.display import build_display_status, describe_pull_request_updates
 from sot_tui.fleet.status.signs import choose_sign, name_state
 from sot_tui.fleet.status.stopped_agents import list_local_interrupted_agents
-from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER
+from sot_tui.fleet.terminals import ACTIVE_PHASES, ENDED_BY_USER, HELD_ADVICE
 from sot_tui.fleet.values.registry import RegistryReadStatus
+from sot_tui.fleet.values.requests import NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.screens import show
 from sot_tui.screens.actions import key_label_for
@@ -202,6 +203,8 @@ def explain_how_to_answer_question(line: AgentListEntry, now: float) -> str:
     # A question that the agent has declared in its status is not a dialog, so a written reply answers it.
     if line.agent.status(now).fact == "question":
         return f"Press {key_label_for('reply')} to write your answer"
+    if line.agent.status(now).source in NON_BLOCKING:
+        return "Answer it in the list"
     if line.agent.row:
         return f"Press {key_label_for('open')} to answer in its terminal"
     session = line.agent.session
@@ -284,6 +287,11 @@ def format_text_for_unavailable_terminal(fleet: Fleet, line: AgentListEntry, now
         advice = _capitalize_first(build_display_status(fleet, line.agent, now).summary)
         if fleet.is_host:
             advice += f". Press {key_label_for('end')} to remove it"
+    elif line.agent.row and line.agent.row.is_held:
+        advice = (
+            "It was not started again, because its variables could not be restored: sot-tui stores no secrets. "
+            f"To go on, {HELD_ADVICE}, and press {key_label_for('run_again')}"
+        )
     elif fleet.is_host and was_agent_turn_interrupted(fleet, line, now):
         advice = f"Press {key_label_for('continue_agents')} to continue it"
     elif line.agent.row:

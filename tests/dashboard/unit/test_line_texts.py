@@ -5,6 +5,7 @@ import pytest
 from sot_tui.agents.report import StatusReport
 from sot_tui.base.git.check import CheckState, TurnEnd, WorkCheck, WorkDoubts
 from sot_tui.base.git.status import GitStatus
+from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.overview import quote_title
 from sot_tui.fleet.queue_file import StoredPrompt, StoredPromptQueue
 from sot_tui.fleet.status.attention import AttentionReason
@@ -23,6 +24,7 @@ from sot_tui.screens.terminals.heading import format_pane_header
 from sot_tui.screens.widgets.lines import fit_span
 from sot_tui.screens.widgets.top_bar import TopBar
 from sot_tui.screens.window_state import DashboardState
+from sot_tui.verbs.needs import _format_pending_request
 from tests.dashboard.unit.list_window import OUTAGE, Window, change, change_row, clock, draw, make_read_only
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, NOW, agents, entry, fleet
 from tests.support.screens.night import Night
@@ -91,10 +93,28 @@ async def test_line_says_how_its_agent_ended_badly(prepare, words):
 
 async def test_held_agent_needs_the_user_and_its_line_says_why():
     window = Window({"api": "-"})
-    change_row(window.scene, "api", is_held=True, start_error="held: it would lack KEY")
+    change_row(window.scene, "api", is_held=True, start_error="held: it was started with KEY")
     line = window.entry("api")
     assert line.why is AttentionReason.HELD
-    assert wording.format_agent_summary(window.scene.fleet, line, NOW) == "Held: it would lack KEY"
+    assert wording.format_agent_summary(window.scene.fleet, line, NOW) == "Held: it was started with KEY"
+
+
+async def test_held_agents_pane_says_how_to_go_on():
+    window = Window({"api": "-"})
+    change_row(window.scene, "api", phase="terminal", is_held=True, start_error="held: it was started with KEY")
+    text = wording.format_text_for_unavailable_terminal(window.scene.fleet, window.entry("api"), NOW, "it is gone")
+    assert "it is gone" not in text.plain
+    assert "stores no secrets" in text.plain
+    assert "open sot-tui in that shell, and press a" in text.plain
+
+
+async def test_needs_says_how_to_go_on_with_a_held_agent():
+    window = Window({"api": "-"})
+    change_row(window.scene, "api", phase="terminal", is_held=True, start_error="held: it was started with KEY")
+    (need,) = list_items_needing_user(window.scene.fleet, {}, NOW)
+    assert "open sot-tui in that shell" in "".join(_format_pending_request(need))
+    planned_task = need | {"row": None}
+    assert "open sot-tui" not in "".join(_format_pending_request(planned_task))
 
 
 async def test_line_says_that_a_prompt_did_not_reach_its_ended_agent():

@@ -43,11 +43,19 @@ async def test_command_is_run_again_only_after_a_confirmation():
 
 async def test_agent_that_would_lack_a_variable_is_run_again_only_after_a_confirmation():
     window = Window({"api": "-"})
-    window.scene.answers[commands.GetResumeCommand] = commands.ResumeCommandLine("claude", obstacle="it would lack KEY")
+    window.scene.answers[commands.GetResumeCommand] = commands.ResumeCommandLine("claude", obstacle="it had KEY")
     for choice in (0, 1):
         window.screen.choices = [choice]
         await lifecycle.restart_ended_agent(window.screen, window.entry("api"), tuple)
-        assert [command.accepted for command in sent(window, commands.ResumeRow)] == ["it would lack KEY"] * choice
+        assert [command.accepted for command in sent(window, commands.ResumeRow)] == ["it had KEY"] * choice
+
+
+@pytest.mark.parametrize(("action", "advice"), [("reply", "Press a to run it again"), ("switch_view", "Press h")])
+async def test_key_that_a_held_agent_refuses_names_one_that_works(action, advice):
+    window = Window({"api": "-"}, "api")
+    change_row(window.scene, "api", phase="terminal", is_agent=True, is_held=True, start_error="held: it had KEY")
+    window.refresh()
+    assert advice in window.availability.explain_why_action_unavailable(action)
 
 
 async def test_run_again_starts_nothing_if_the_command_is_unknown():

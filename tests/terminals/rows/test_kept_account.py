@@ -18,7 +18,7 @@ __all__ = ["bench", "monitored"]
 pytestmark = pytest.mark.guard
 
 TOKEN = "ANTHROPIC_AUTH_TOKEN"
-LACKS = f"it would lack {TOKEN}, as set when it was started"
+LACKS = f"it was started with {TOKEN}, which sot-tui does not store"
 
 
 @pytest.fixture
@@ -72,6 +72,13 @@ async def test_agent_is_held_until_an_engine_has_its_token(bench):
     assert (get_token(bench), bench.row.is_held) == ("employer", False)
 
 
+async def test_token_of_another_vendor_holds_an_agent_too(bench):
+    """Codex's `env_key` can name any variable."""
+    await bench.create(caller_env=bench.environ | {TOKEN: "employer"}, agent="codex")
+    await reboot(bench)
+    assert bench.row.activation_error == f"held: {LACKS}"
+
+
 async def test_held_agent_runs_from_a_shell_that_has_its_token(bench, open_shell):
     await start(bench, **{TOKEN: "employer"})
     await reboot(bench)
@@ -85,7 +92,7 @@ async def test_held_agent_runs_from_a_shell_that_has_its_token(bench, open_shell
 async def test_held_agent_runs_without_its_token_once_the_user_has_accepted_just_that(bench):
     await start(bench, **{TOKEN: "employer"})
     await reboot(bench)
-    for accepted in (None, "", "it would lack OTHER"):
+    for accepted in (None, "", LACKS.replace(TOKEN, "OTHER")):
         assert LACKS in (await bench.rows.restarts.restart_agent("shop", accepted=accepted)).message
     await bench.rows.restarts.restart_agent("shop", accepted=LACKS)
     await reboot(bench)

@@ -63,7 +63,8 @@ class RestoredEnvironment(NamedTuple):
             return self.failure
         parts = []
         if self.missing:
-            parts.append(f"it would lack {join_names_with_limit(self.missing, 4)}, as set when it was {event}")
+            # This stays on the agent's line, so it must also be true in a later dashboard whose shell has the values.
+            parts.append(f"it was {event} with {join_names_with_limit(self.missing, 4)}, which sot-tui does not store")
         if self.replaced:
             names = join_names_with_limit(self.replaced, 4)
             parts.append(f"it would get your shell's {names}, which it may not have had")
