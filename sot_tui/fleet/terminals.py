@@ -36,6 +36,11 @@ def classify_terminal_program(row: RowSnapshot | None) -> str:
     return "agent" if program in {"", *catalog.BUILT_IN} or (row and row.is_agent) else "command"
 
 
+def occupies_folder(row: RowSnapshot) -> bool:
+    """Return whether a terminal keeps a new agent from taking its place. A held agent is still to come back."""
+    return not row.beside and (row.is_held or row.phase not in _ENDED_PHASES)
+
+
 def describe_how_program_ended(row: RowSnapshot | None) -> str:
     """Describe how the program in a terminal ended. Returns "" if it is not known to have ended."""
     if row is None or row.phase not in _ENDED_PHASES:

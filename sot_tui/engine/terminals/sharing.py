@@ -42,8 +42,8 @@ def list_terminals_in(rows: Iterable[Row], root: str) -> list[Row]:
 
 
 def find_occupant(rows: Iterable[Row], root: str) -> Row | None:
-    """Return a terminal of the project whose program is not known to have ended."""
-    return next((row for row in list_terminals_in(rows, root) if row.phase not in FINAL_PHASES), None)
+    """Return a terminal of the project whose program is not known to have ended, or is only held."""
+    return next((row for row in list_terminals_in(rows, root) if row.is_held or row.phase not in FINAL_PHASES), None)
 
 
 def choose_label_and_address(

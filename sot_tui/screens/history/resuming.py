@@ -15,7 +15,7 @@ from sot_tui.base.task_text import make_unique, make_worktree_name
 from sot_tui.engine.client import CreateFolderForResume, CreateRow, FindAlternativeResumeFolders, ListFolders
 from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
-from sot_tui.fleet.terminals import describe_how_program_ended
+from sot_tui.fleet.terminals import describe_how_program_ended, occupies_folder
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog, Dangerous
 from sot_tui.screens.start_form.form import TOO_OLD_TO_SHARE
 from sot_tui.screens.start_form.starter import start_with_free_worktree_name
@@ -154,7 +154,7 @@ async def _choose_resume_folder(
         )
         return None
     rows = [row for row in machine_state.fleet.rows.values() if row.root == folders.project and not row.beside]
-    running = [row for row in rows if not describe_how_program_ended(row)]
+    running = [row for row in rows if occupies_folder(row)]
     if running:
         return await _ask_how_to_resume_in_occupied_folder(screen, request, running, folders, worktree_name)
     if len(rows) != 1:

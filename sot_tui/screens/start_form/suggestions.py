@@ -16,7 +16,7 @@ from sot_tui.base.paths import WORKTREE_BRANCH_PREFIX, split_worktree_path
 from sot_tui.base.user_input import RemoteEnvironmentVariables
 from sot_tui.comm.names import is_file_safe_handle
 from sot_tui.engine.client import BranchSuggestions, FolderSuggestions, ListBranches, ListFolders, ListShellWarnings
-from sot_tui.fleet.terminals import describe_how_program_ended
+from sot_tui.fleet.terminals import occupies_folder
 from sot_tui.screens import show
 from sot_tui.screens.base_screen import OPENING, Dialog
 from sot_tui.screens.start_form.form import REMOTE_HOME, WORKTREE, StartAgentForm, to_absolute_path
@@ -365,7 +365,7 @@ def _name_agents_using_folder(machine: MachineState, project: str, *, counts_out
     for line in machine.agents_on_this_machine.entries.values():
         row = line.agent.row
         if row:
-            root = "" if row.beside or describe_how_program_ended(row) else row.root
+            root = row.root if occupies_folder(row) else ""
         else:
             counts = counts_outside_agents and not line.agent.is_user and not line.agent.link.gone
             root = line.agent.root if counts and line.agent.is_local else ""

@@ -72,6 +72,13 @@ async def test_agent_is_held_until_an_engine_has_its_token(bench):
     assert (get_token(bench), bench.row.is_held) == ("employer", False)
 
 
+async def test_new_agent_does_not_replace_a_held_one(bench):
+    await start(bench, **{TOKEN: "employer"})
+    await reboot(bench)
+    await bench.try_create(agent="claude", replaces_ended=True)
+    assert bench.row.is_held
+
+
 async def test_token_of_another_vendor_holds_an_agent_too(bench):
     """Codex's `env_key` can name any variable."""
     await bench.create(caller_env=bench.environ | {TOKEN: "employer"}, agent="codex")
