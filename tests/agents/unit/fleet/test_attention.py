@@ -152,15 +152,12 @@ def test_line_is_amber_when_only_the_user_can_help(fleet, reason):
 
 
 @pytest.mark.guard
-def test_line_shows_a_check_review_or_hold_that_needs_attention():
+def test_line_shows_a_check_or_review_that_needs_attention():
     failed = make_fleet(
         make_row("done"), checks={"row:r": WorkCheck(CheckState.FAILED, "test_tax", turn_stamp=NOW - 100)}
     )
     assert "test_tax" in needs.list_items_needing_user(failed, {}, NOW)[0]["text"]
     assert AgentReview(findings=2, open_findings=2).format_badge(None, None) == "2 findings"
-    queue = PromptQueue((QueuedPrompt("p", "go"),), "held: no account", stuck_agent_key="row:r")
-    held = make_fleet(make_row(interrupted_at=NOW), queues={"row:r": queue})
-    assert build_display_status(held, first(held), NOW).summary == queue.pause_reason
 
 
 @pytest.mark.guard

@@ -42,9 +42,9 @@ def both_ways(log):
     return [entry.text for entry in forward]
 
 
-@pytest.mark.parametrize("agent", ["claude", "codex"])
+@pytest.mark.parametrize(("agent", "command"), [("claude", "echo '"), ("codex", "sot-tu")])
 @pytest.mark.guard
-def test_recorded_log_yields_prompts_calls_mail_and_answers(tmp_path, agent):
+def test_recorded_log_yields_prompts_calls_mail_and_answers(tmp_path, agent, command):
     path = write_transcript(tmp_path, agent, "/p", "first", second="second", answered="done", mailed="hello")
     said, _ = story(logs.open_transcript(agent, str(path), ""))
     said = [(kind, os.path.basename(text)[:6]) for kind, text in said]
@@ -52,7 +52,7 @@ def test_recorded_log_yields_prompts_calls_mail_and_answers(tmp_path, agent):
         ("prompt", "first"),
         ("Edited", "notes."),
         ("prompt", "second"),
-        ("Ran", "echo '"),
+        ("Ran", command),
         ("mail", "hello"),
     ]
     assert said[-1] == ("answer", "done")

@@ -209,7 +209,7 @@ async def test_enter_says_where_the_session_runs_if_there_is_no_pane_to_go_to(lo
 @sweep(key=["h", "W"], in_gate=[("h",)])
 @pytest.mark.parametrize(
     ("agent", "usual", "headless"),
-    [("claude", '"entrypoint":"cli"', '"entrypoint":"sdk-cli"'), ("codex", '"source":"cli"', '"source":"exec"')],
+    [("claude", '"entrypoint":"cli"', '"entrypoint":"sdk-cli"'), ("codex", '"source":"vscode"', '"source":"exec"')],
 )
 async def test_history_hides_scripted_agent_runs_until_they_are_requested(comm_home, key, agent, usual, headless):
     home = comm_home.parent / "home"
