@@ -17,6 +17,7 @@ import pytest
 
 from tests.support.oracles import screen_text
 from tests.support.polling import until
+from tests.support.screens.mail_fixtures import mail_to, mark_all_read
 from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
@@ -28,6 +29,8 @@ pytestmark = pytest.mark.e2e
 
 DEADLINE_SECS = 60.0
 ASKS = {"state": "blocked", "dialog": "Allow\x1b]0;evil\x07 Bash?", "summary": "Allow\x1b]0;evil\x07 Bash?"}
+FULLY_READ = "1 unread"
+"""The first frame counts no mail. Until the engine has done so, every need is taken for one from before the start."""
 ENDED_BY_BEL = re.compile(rb"\x1b\][^\x07\x1b]*\x07")
 """What sets a title or a pointer's shape ends in a BEL that rings nothing; a notice of ours ends otherwise."""
 
@@ -89,10 +92,12 @@ def _host_name(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def begun(comm_home: Path) -> CommHome:
-    """Put one session that needs the person already, and one that works."""
-    return put_entries(
+    """Put one session that needs the person already, and one that works and has a message."""
+    home = put_entries(
         comm_home, old={"state": "blocked", "summary": "since before"}, anna={"state": "working", "summary": "n"}
     )
+    mail_to(home, "anna", "hello", sender="old")
+    return home
 
 
 def test_new_need_sends_the_terminal_one_notification_and_one_bell(
@@ -100,10 +105,10 @@ def test_new_need_sends_the_terminal_one_notification_and_one_bell(
 ) -> None:
     """A notification and the bell are sent only if the settings ask for them."""
     starts = b"\x1b]777;notify;sot;"
-    begun(comm_home)
+    home = begun(comm_home)
     one = watched('osc = "777"\nbell = true\n')
-    one.until_shown("since before", "anna")
-    time.sleep(2.5)  # a tick and more: what stood there at the start is told of never
+    one.until_shown("since before", FULLY_READ)
+    mark_all_read(home, "anna")  # mail that stays unread could become a second need
     assert starts not in one.said
     assert b"\x07" not in one.said
     put_entries(comm_home, anna=ASKS)
@@ -123,7 +128,7 @@ def test_terminal_gets_no_notification_unless_one_is_requested(
 ) -> None:
     begun(comm_home)
     one = watched("")
-    one.until_shown("since before", "anna")
+    one.until_shown("since before", FULLY_READ)
     put_entries(comm_home, anna=ASKS)
     one.until_shown("Bash?")
     said = one.quit()
@@ -154,7 +159,7 @@ def test_web_dashboard_draws_nothing_of_a_terminal_notification(comm_home: Path)
 
     try:
         read_until(b"since before")
-        read_until(b"anna")
+        read_until(FULLY_READ.encode())
         put_entries(comm_home, anna=ASKS)
         read_until(b"Bash?")
         put_entries(comm_home, anna={"state": "working", "summary": "it goes on"})

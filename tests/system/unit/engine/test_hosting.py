@@ -493,7 +493,8 @@ async def test_engine_hosts_nothing_until_another_daemon_on_the_socket_ends(
             assert (
                 await one.run_command(SendMessage("anna", "x"))
             ).message == f"FAILED -> @anna: {words}; nothing was sent"
-            assert peer.ops() == ["version.query"]
+            # A read-only engine lists the daemon's terminals in the background, at times of its own.
+            assert set(peer.ops()) - {"tui.rows", "workspace.list"} == {"version.query"}
             await stack.aclose()
             path.unlink()
             await eventually(lambda: one.fleet.role is EngineRole.HOST, "the duties are taken over")
