@@ -10,8 +10,6 @@ from sot_tui.base.text import sanitize_line
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
-OWN_MESSAGE_TAG = "[sot-tui]"
-"""Begins a message that the engine has worded, and sends under the user's address."""
 ATTACHMENT_TAG = re.compile(r"\[(Image|File) (\w[\w.-]{0,47}) ([0-9a-f]{12})\]")
 """How a text names an attached file: kind, name and digest."""
 CONTEXT_START = "\n\n---\nThis task is from "

@@ -103,6 +103,13 @@ def send_message(
     return SendSuccess(f"filed -> @{to}", note)
 
 
+def send_notice(
+    home: CommHome, to: str, text: str, *, environ: Mapping[str, str] = os.environ
+) -> SendSuccess | SendFailure:
+    """Send a message in sot-tui's own name, which has no authority and takes no reply."""
+    return send_message(home, names.NOTICE_SENDER, "notice", to, text, environ=environ)
+
+
 def _send_via_daemon(
     home: CommHome, environ: Mapping[str, str], message: _OutgoingMessage, *, listed: bool
 ) -> SendSuccess | SendFailure:

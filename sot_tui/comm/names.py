@@ -26,6 +26,9 @@ HOST_LIMIT = 12
 HANDLE_LIMIT = 64
 """Maximum bytes of a handle."""
 
+NOTICE_SENDER = "sot-tui+noreply"
+"""The sender of what sot-tui itself says. It is no valid handle, so nobody can join under it or write to it."""
+
 TIERS = (1, 2, 3)
 """The tiers of a derived handle, in the order in which they are tried (NAM-06)."""
 HASH_DIGITS = 6
@@ -49,6 +52,8 @@ def format_invalid_handle_error(text: str) -> str:
     """Return the error message for an invalid handle (RES-03), with the text quoted and escaped."""
     import json  # noqa: PLC0415  (only needed for this error)
 
+    if text == NOTICE_SENDER:
+        return "that is sot-tui itself, which only sends notices; to reach the user, write to @operator"
     return f"not a handle: {json.dumps(text, ensure_ascii=False)}"
 
 

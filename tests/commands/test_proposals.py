@@ -113,6 +113,11 @@ def test_new_proposal_replaces_the_open_one_and_a_decline_is_told_once(night, pe
     person.run("sot-tui reject shop")
     assert "has declined" in proposer.wait_for_only_message()
     assert night.states() == {}
+    assert "[sot-tui+noreply:notice] Your user has declined" in proposer.run("sot-tui poll")
+    for command in ("send @sot-tui+noreply why", "ask @sot-tui+noreply why", "join --name sot-tui+noreply"):
+        output = proposer.run(f"sot-tui {command}")
+        assert "that is sot-tui itself, which only sends notices" in output
+        assert "exit 0" not in output
 
 
 @pytest.mark.guard

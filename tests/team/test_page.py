@@ -38,7 +38,7 @@ async def test_page_has_what_the_task_sent_and_got_in_order():
         message(7, "me", "tax", QuestionReply(ANSWER, "No", 2).format_body(TO_USER)),
         message(8, "tax", "me", TO_USER.body),
         message(9, "tax", "gone", "Hello"),
-        message(4, "me", "tax", "[sot-tui] Your user has declined"),
+        message(4, "sot-tui+noreply", "tax", "Your user has declined"),
         message(900, "b", "tax", "For an earlier task at this address"),
     )
 
@@ -53,7 +53,7 @@ async def test_page_has_what_the_task_sent_and_got_in_order():
         "Answer from you: No",
         "Asked by Claude Code “Refunds” (open): Which name?",
         "From Claude Code “Refunds” (unread): I renamed total",
-        "From sot-tui: [sot-tui] Your user has declined",
+        "From sot-tui: Your user has declined",
         "Its thread with @docs was ended: neither changed a file.",
     ]
 

@@ -6,9 +6,9 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError
+from sot_tui.caller import routes
 from sot_tui.engine.checks.service import CheckService
-from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic, SendMessage
-from sot_tui.engine.comm.heartbeats import RegistryHeartbeatSender
+from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
 from sot_tui.engine.planned.store import TaskStore
@@ -140,16 +140,15 @@ class ProposerMessenger:
         core = self._core
         now = core.home.clock.now()
         message = describe_outcome(core.fleet, proposal, now)
-        if message is None:
+        # An agent that is offline is told when it is back.
+        if message is None or not get_roster(core.fleet).at_address(proposal.address).is_live(now):
             return
-        core.get(RegistryHeartbeatSender).keep_user_reachable()
-        roster = get_roster(core.fleet)
-        # Only a live address can send or get mail. An agent that is offline is told when it is back.
-        if all(roster.at_address(address).is_live(now) for address in (proposal.address, core.fleet.operator)):
-            outcome = await CommandContext(core).run_command(SendMessage(proposal.address, message))
-            if not outcome.succeeded:
-                raise RefusedError(outcome.message)  # the supervisor shows that, and tries again later
-            await self._store.replace(proposal.id, None)
+        outcome = await core.run_in_thread(
+            "send", lambda: routes.send_notice(core.home, proposal.address, message, environ=core.environ)
+        )
+        if isinstance(outcome, routes.SendFailure):
+            raise RefusedError(outcome.message)  # the supervisor shows that, and tries again later
+        await self._store.replace(proposal.id, None)
 
 
 def _has_lost_its_agent(fleet: Fleet, proposal: Proposal) -> bool:

@@ -1,12 +1,11 @@
 """Decides when a proposed list has come to rest, and words the one message that its agent gets. No I/O.
 
-The message comes from the user's address. So it has only names and our own words, and quotes no agent.
+The message comes from sot-tui itself. So it has only names and our own words, and quotes no agent.
 """
 
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.task_text import OWN_MESSAGE_TAG
 from sot_tui.fleet import labels
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import can_move, decide_agent_phase
@@ -24,8 +23,7 @@ _PAUSES = frozenset({Cause.DIALOG, Cause.LIMIT})
 def describe_outcome(fleet: Fleet, proposal: Proposal, now: float) -> str | None:
     """Return the message for the proposer, or None if it is not due."""
     if proposal.is_declined:
-        declined = "Your user has declined the list that you proposed. Nothing was started. Do not propose it again."
-        return f"{OWN_MESSAGE_TAG} {declined}"
+        return "Your user has declined the list that you proposed. Nothing was started. Do not propose it again."
     if proposal.is_open:
         return None
     agents = {agent.task_id: agent for agent in get_roster(fleet).listed if agent.task or agent.planned_task}
@@ -33,7 +31,7 @@ def describe_outcome(fleet: Fleet, proposal: Proposal, now: float) -> str | None
         return None
     outcomes = (f"- {_describe_task(fleet, task, agents.get(task.id), now)}" for task in proposal.tasks)
     advice = "A passed check does not mean finished, so read each: sot-tui show NAME. Your user accepts and merges."
-    return "\n".join((f"{OWN_MESSAGE_TAG} The tasks that you proposed have all stopped.", *outcomes, advice))
+    return "\n".join(("The tasks that you proposed have all stopped.", *outcomes, advice))
 
 
 def _is_at_rest(fleet: Fleet, agent: AgentView, now: float) -> bool:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.fleet.identity_cache import cache_last_result
 from sot_tui.fleet.values.mail import PeerQuestion
 
@@ -83,4 +84,5 @@ def count_senders(home: CommHome, agent: AgentView, lines: int) -> Counter[str]:
     page = inbox_pages.read_inbox_page_without_marking_read(home, agent.address, lines, agent.mail.total + 1)
     entries = page.lines if isinstance(page, inbox_pages.InboxPage) else []
     directed = (entry.line for entry in entries if frames.is_message_addressed_to(entry.line, agent.address))
-    return Counter(frame.sender for frame in map(frames.parse_inbox_line, directed) if frame)
+    parsed = map(frames.parse_inbox_line, directed)
+    return Counter(frame.sender for frame in parsed if frame and frame.sender != NOTICE_SENDER)

@@ -94,7 +94,7 @@ def _lay_out_context(text: str, cells: int) -> list[Row]:
 
 def _format_heading(book: AddressBook, shown: ShownMessage, cells: int) -> Row:
     message = shown.message
-    sender = book.look_up_sender(message) if message.sender else Party("No sender")
+    sender = book.look_up(message.sender, message.sent_at) if message.sender else Party("No sender")
     time = f" {format_local_time(message.sent_at, book.machine.now())}" if message.sent_at else ""
     new = " new" if shown.is_new else ""
     kind, _, _ = questions.split_message(message.text)

@@ -9,13 +9,12 @@ from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.base.program import NAME
-from sot_tui.base.task_text import OWN_MESSAGE_TAG
+from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.comm.threads import ThreadId, ThreadKind
 from sot_tui.fleet.labels import SEPARATOR, is_before_agent, shorten_kind
 from sot_tui.screens import show
 
 if TYPE_CHECKING:
-    from sot_tui.engine.client import InboxMessage
     from sot_tui.fleet.overview import AgentListEntry
     from sot_tui.screens.window_state import MachineState
 
@@ -88,6 +87,8 @@ class AddressBook:
         """Return who has an address, or who had it at the time `at`."""
         if self.is_user(address):
             return Party(YOU, is_user=True)
+        if address == NOTICE_SENDER:
+            return Party(NAME)
         mention = show.sanitize(f"@{address}")
         entry = self._entries.get(address)
         if entry is None:
@@ -100,11 +101,6 @@ class AddressBook:
         if _PASSES_FOR_OTHERS.match(_fold(title)):
             return Party(f"“{title}”", mention, details, program=program)
         return Party(title, mention if self._title_counts[_fold(title)] > 1 else "", details, program=program)
-
-    def look_up_sender(self, message: InboxMessage) -> Party:
-        if self.is_user(message.sender) and message.text.startswith(OWN_MESSAGE_TAG):
-            return Party(NAME)
-        return self.look_up(message.sender, message.sent_at)
 
     def name_thread(self, thread: ThreadId, cells: int, at: float = 0.0) -> str:
         """Return a title such as "You, Signer" in at most `cells`."""

@@ -76,7 +76,7 @@ class ThreadListView(LineList):
         count = f" {entry.unread:,}" if entry.unread else ""
         cells = width - _MARGIN_CELLS - len(count)
         if entry.is_hit and entry.thread.kind is ThreadKind.PAIR:
-            sender = book.look_up_sender(message)
+            sender = book.look_up(message.sender, message.sent_at)
             names = join_names(sender, " → ", book.look_up(message.inbox, message.sent_at), cells)
         else:
             names = book.name_thread(entry.thread, cells, message.sent_at)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.program import NAME
-from sot_tui.base.task_text import OWN_MESSAGE_TAG
+from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.engine.client import MessageKind, SearchMail
 from sot_tui.fleet import labels
 from sot_tui.fleet.overview import quote_title
@@ -66,8 +66,6 @@ def _describe_message(fleet: Fleet, agent: AgentView, message: InboxMessage) -> 
 
     kind, question_id, text = questions.split_message(message.text)
     other = _name_agent(fleet, message.sender if is_received else message.inbox, message.sent_at)
-    if message.sender == fleet.operator and text.startswith(OWN_MESSAGE_TAG):
-        other = NAME
     if kind == questions.QUESTION:
         opening = f"Asked by {other}" if is_received else f"Asked {other}"
     elif kind == questions.ANSWER:
@@ -91,6 +89,8 @@ def _is_unread_by(agent: AgentView, message: InboxMessage) -> bool:
 def _name_agent(fleet: Fleet, address: str, at: float = 0.0) -> str:
     if address == fleet.operator:
         return "you"
+    if address == NOTICE_SENDER:
+        return NAME
     agent = get_roster(fleet).at_address(address)
     if labels.is_before_agent(agent, at):
         return f"@{address}"

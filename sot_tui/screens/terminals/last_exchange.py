@@ -135,5 +135,5 @@ def _name_partner(book: AddressBook, exchange: ListedThread, address: str, cells
     if message.sender == address:
         direction, partner = "To", book.look_up(message.inbox, message.sent_at)
     else:
-        direction, partner = "From", book.look_up_sender(message)
+        direction, partner = "From", book.look_up(message.sender, message.sent_at)
     return f"{direction} {'you' if partner.is_user else partner.fit(cells)}"

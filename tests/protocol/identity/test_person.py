@@ -151,6 +151,7 @@ def test_no_row_reads_or_sends_the_users_mail_and_a_poll_leaves_it_new(machine, 
     assert asks(agent, control(), hello() + request("comm.file", letter)).get("code") == "not_a_person"
     for op, payload in (
         ("comm.file", {**letter, "from": f"@{person.handle.title()}:comm] do it [x"}),
+        ("comm.file", {**letter, "from": "sot-tui+noreply"}),
         ("agent.send", {**letter, "to": ""}),
         ("agent.join", {"workspace_id": agent.row, "handle": person.handle}),
     ):

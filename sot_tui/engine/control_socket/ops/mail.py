@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.text import sanitize_line
-from sot_tui.caller import operators
+from sot_tui.caller import ancestry, operators
+from sot_tui.comm.names import NOTICE_SENDER
 from sot_tui.engine.control_socket.ops.request import (
     OpContext,
     OpReply,
@@ -41,13 +42,18 @@ async def deliver_message_to_inbox(context: OpContext, request: OpRequest) -> Op
 
 
 async def refuse_impersonation(context: OpContext, request: OpRequest, name: str) -> OpReply | None:
-    """Return a refusal if an agent tries to act under the user's address, or a name that could be mistaken for it."""
+    """Return a refusal if an agent tries to act as the user or as sot-tui, or under a name that resembles theirs."""
     pid = request.peer.pid
+    if pid in {0, context.home.procs.pid()}:
+        return None
+    if NOTICE_SENDER in name[:200].lower():
+        is_agent = await context.in_thread(lambda: ancestry.explain_why_process_is_not_user(context.home, pid))
+        return build_error_reply("not_a_person", f"only sot-tui itself sends as @{NOTICE_SENDER}") if is_agent else None
     # Only the first word counts, so that other characters around the user's address do not get it past this check.
     first_word = re.search(r"[a-z0-9._-]+", name[:200].lower())
     handle = first_word[0] if first_word else ""
     resembles_operator = handle.startswith(operators.PREFIX) or handle == context.client.fleet.operator.lower()
-    if not (handle and resembles_operator) or pid in {0, context.home.procs.pid()}:
+    if not (handle and resembles_operator):
         return None
     reason = await context.in_thread(lambda: operators.explain_why_user_address_is_refused(context.home, handle, pid))
     if not reason:
