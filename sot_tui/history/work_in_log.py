@@ -14,8 +14,8 @@ from sot_tui.agents.transcripts.summaries.endings import quote_ending
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.report_line import find_report
 from sot_tui.fleet.checks.turn_end import get_turn_end
+from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.fleet.roster import get_roster
-from sot_tui.history.agent_log import find_transcript
 from sot_tui.work import git
 
 if TYPE_CHECKING:

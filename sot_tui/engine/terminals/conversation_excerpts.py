@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import PROMPT, ConversationExcerpt, TranscriptEntry, read_excerpt
 from sot_tui.base import paths
-from sot_tui.history.agent_log import find_transcript
+from sot_tui.fleet.queries.agent_log import find_transcript
 from sot_tui.history.removed_agents import HAND_OVER_FOLDER
 
 if TYPE_CHECKING:
