@@ -249,7 +249,7 @@ def _dispatch_local_command(args: list[str]) -> int:
         if verb != "hook" and any(map(os.environ.get, _AGENT_VARIABLES)):
             from sot_tui.verbs.shared import agent_command
 
-            args = agent_command.prepare(args)
+            agent_command.prepare(verb)
             if failure := agent_command.explain_certain_failure(args):
                 print_stderr(failure)
                 return 1

@@ -15,7 +15,7 @@ from sot_tui.agents import arguments, claude, codex
 from sot_tui.agents.adapters.permissions import read_settings
 from sot_tui.agents.definition import expand_home
 from sot_tui.agents.sessions.session import get_nested_value
-from sot_tui.base import config, paths
+from sot_tui.base import config
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -169,11 +169,18 @@ def _list_claude_sources(agent: AgentInProject) -> Iterator[_ClaudeSource]:
     yield from _list_claude_option_sources(agent)
 
 
-def _list_restrictions(agent: AgentInProject, tool: str) -> Iterator[str]:
+def list_claude_restrictions(agent: AgentInProject, tool: str) -> Iterator[str]:
     """Yield the patterns of a tool's deny and ask rules. `ask` counts as a denial, since nobody is there to answer."""
     for source in _list_claude_sources(agent):
         yield from source.list_patterns("deny", tool)
         yield from source.list_patterns("ask", tool)
+
+
+def list_claude_restricted_tools(agent: AgentInProject) -> Iterator[str]:
+    """Yield the tool's name from each deny and ask rule."""
+    for source, kind in product(_list_claude_sources(agent), ("deny", "ask")):
+        for rules in _as_list(get_nested_value(source.settings, "permissions", kind)):
+            yield from re.sub(r"\(.*?\)|,", " ", str(rules)).split()
 
 
 def list_claude_path_rules(agent: AgentInProject) -> Iterator[PathRule]:
@@ -211,27 +218,10 @@ def _list_spellings(pattern: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys((plain, os.path.join(os.path.realpath(folder), name), os.path.realpath(plain))))
 
 
-def does_claude_forbid_command(
-    environ: Mapping[str, str], argv: Sequence[str], folder: str, spellings: Sequence[str]
-) -> bool:
-    """Return whether a deny or ask rule covers any spelling of a shell command. A rule counts as a prefix."""
-    project = paths.split_worktree_path(folder)[1] or folder
-    folders = (folder, environ.get("CLAUDE_PROJECT_DIR") or folder)
-    agent = AgentInProject(claude.TABLE.key, environ, tuple(argv), folders, (project,))
-    for rule in _list_restrictions(agent, "Bash"):
-        prefix = rule.removesuffix(":*").removesuffix(" *").strip()
-        pattern = ".*".join(map(re.escape, prefix.split("*")))
-        # A rule for `so` is not one for `sot-tui`.
-        ending = r"(?![\w-])" if prefix else ""
-        if any(re.match(pattern + ending, spelling, re.DOTALL) for spelling in spellings):
-            return True
-    return False
-
-
 def _list_claude_rules(agent: AgentInProject) -> Iterator[ReadRule]:
     folders = {*agent.folders, *agent.originals}
     own = claude.TABLE.config_folder(agent.environ)
-    for rule in _list_restrictions(agent, "Read"):
+    for rule in list_claude_restrictions(agent, "Read"):
         # A bare `Read` covers every file. In these rules, `//` is the root of the file system.
         pattern = rule or "//**"
         bases = (*folders, own) if pattern.startswith("/") else folders

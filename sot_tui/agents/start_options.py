@@ -39,6 +39,8 @@ class AgentHookLoadingOptions(NamedTuple):
     """Hook events that older versions reject, together with the rest of the settings."""
     model_event: str = ""
     """The hook event for a change of model. Only our own terminals need it, so it is never installed."""
+    tool_event: str = ""
+    """The hook event before a call of one of our tools, which says whether a sub-agent calls. Never installed."""
     cached_policy: str = ""
     """The file in the config folder that caches managed settings from a server."""
     poll_event: str = ""
@@ -58,7 +60,7 @@ class AgentHookLoadingOptions(NamedTuple):
 
 _OPTIONS = {
     claude.TABLE.key: AgentHookLoadingOptions(
-        summary="hooks, skills and the plugin for prompts",
+        summary="hooks, skills, the tools to talk with and the plugin for prompts",
         plugin="--plugin-dir",
         plugins_since=(2, 0, 25),
         modules_since=(2, 1, 287),
@@ -76,10 +78,11 @@ _OPTIONS = {
             ("PostModelSwitch", (2, 1, 251)),
         ),
         model_event="PostModelSwitch",
+        tool_event="PreToolUse",
         cached_policy="remote-settings.json",
     ),
     # Codex asks whether to trust every hook. The rest is set through its server: see `doors/server_companion.py`.
-    codex.TABLE.key: AgentHookLoadingOptions(summary="skills and permission to read its mail"),
+    codex.TABLE.key: AgentHookLoadingOptions(summary="skills and the tools to talk with"),
     copilot.TABLE.key: AgentHookLoadingOptions(
         summary="hooks, skills and permission to read its mail",
         plugin="--plugin-dir",

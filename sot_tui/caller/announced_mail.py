@@ -17,7 +17,7 @@ from sot_tui.comm import inbox
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
 
-NOTICE = "[sot-comm] You have new mail. Run sot-tui poll and act on it."
+NOTICE = "[sot-comm] You have new mail. Call the sot tool poll, or without it run sot-tui poll, and act on it."
 """The only text that a mail notification contains. It never includes any part of a message."""
 _WAIT_SECS = 0.05
 

@@ -1,6 +1,6 @@
 """Builds the hook output that refuses a tool call of Claude Code, and tells it why.
 
-In a plan's sandbox these calls would fail anyway, but with a message that names neither the cause nor a way on.
+In a plan's sandbox a question would fail anyway, but with a message that names neither the cause nor a way on.
 """
 
 from __future__ import annotations
@@ -27,18 +27,10 @@ def deny_question(event: HookInput, environ: Mapping[str, str]) -> dict[str, obj
     return deny_call(_HOW_TO_ASK) if _is_nobody_asked(event, environ) else None
 
 
-def deny_message(event: HookInput, environ: Mapping[str, str], line: str, cause: str) -> dict[str, object] | None:
-    from sot_tui.agents.talk import message_verbs  # noqa: PLC0415  (hooks must start fast)
-
-    if _is_nobody_asked(event, environ) and message_verbs.begins_with_writing_verb(line):
-        return deny_call(message_verbs.describe_refusal(cause))
-    return None
-
-
 def _is_nobody_asked(event: HookInput, environ: Mapping[str, str]) -> bool:
     # A user who has entered the terminal may have chosen a mode that asks. Our plugin names no mode.
     if event.get_str("permission_mode") not in {"", "dontAsk"}:
         return False
-    from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE  # noqa: PLC0415  (as above)
+    from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE  # noqa: PLC0415  (hooks must start fast)
 
     return bool(environ.get(SANDBOX_VARIABLE))

@@ -1,4 +1,4 @@
-"""Builds the options and variables that give a newly started agent sot-tui's hooks, skills and plugin.
+"""Builds the options and variables that give a newly started agent sot-tui's hooks, skills, tools and plugin.
 
 The user's settings are not changed. In the public functions, `environ` is the agent's environment.
 `definition.start` should include the user's extra arguments, because some of them (`--settings`, `--deny-tool`)
@@ -20,11 +20,20 @@ from itertools import pairwise
 from sot_tui.agents import start_options
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.definition import HookSpec
-from sot_tui.agents.talk import poll_command, trusted_program
+from sot_tui.agents.talk import poll_command, tools, trusted_program
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.planned.siblings import find_own_task
-from sot_tui.hooks import hook_entries, installed_hooks, plugin, settings, skills, status_line, task_briefing
+from sot_tui.hooks import (
+    hook_entries,
+    installed_hooks,
+    plugin,
+    poll_permission,
+    settings,
+    skills,
+    status_line,
+    task_briefing,
+)
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE
 
 if TYPE_CHECKING:
@@ -37,6 +46,7 @@ if TYPE_CHECKING:
 _SKILLS_PLUGIN = "sot-skills"
 _POLL_PLUGIN = "sot-poll"
 _MODEL_PLUGIN = "sot-model"
+_TOOLS_PLUGIN = "sot-tools"
 _SKILL = "sot-comm"
 """The only skill that an agent in a row needs, because it has joined before its first turn."""
 
@@ -49,7 +59,7 @@ def build_launch_arguments(
     session: str = "",
     address: str = "",
 ) -> tuple[str, ...]:
-    """Return the options that give an agent sot-tui's hooks, skills and plugins when it starts in `folder`.
+    """Return the options that give an agent sot-tui's hooks, skills, tools and plugins when it starts in `folder`.
 
     The status line setting is merged into the same `--settings` option, because Claude Code accepts only one. `session`
     is the conversation id, if known, and `address` the one under which we join the agent. Writes no files.
@@ -65,7 +75,11 @@ def build_launch_arguments(
         hooks: list[HookSpec] = []
         if not _must_pass_hooks_as_plugin(home, definition, environ):
             hooks = _select_hooks_to_pass_as_arguments(home, definition, environ, folder)
-        argv += [options.settings, json.dumps({**status_settings, **_build_hook_settings(definition, environ, hooks)})]
+        # The typed notice names the command, which cannot work inside the user's own sandbox.
+        sandbox = {"sandbox": {"excludedCommands": [poll_permission.build_approved_poll(environ)]}}
+        own_settings = status_settings | sandbox | _build_hook_settings(definition, environ, hooks)
+        argv += [options.settings, json.dumps(own_settings)]
+    argv += _build_tool_arguments(home, definition, environ, folder, address)
     if options.skill and not _has_command_line_option(definition, *options.no_skills):
         argv += [options.skill, start_options.skills_folder(environ)]
     if options.policy:
@@ -81,15 +95,14 @@ def build_launch_arguments(
 
 
 def build_launch_env_variables(
-    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], *, allows_poll: bool = False
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str, *, allows_poll: bool = False
 ) -> dict[str, str]:
     """Return the variables to add to the agent's environment. Never overrides one that the user has set."""
     options = start_options.get_hook_loading_options(definition)
-    variables = {}
+    variables = {tools.TOOLS_VARIABLE: "1"} if _build_tool_arguments(home, definition, environ, folder) else {}
     if options.config_variable and options.config_variable not in environ:
-        folder = start_options.agent_startup_files_folder(environ)
         name = f"{definition.key}-poll" if allows_poll else definition.key
-        variables[options.config_variable] = f"{folder}/{name}.json"
+        variables[options.config_variable] = f"{start_options.agent_startup_files_folder(environ)}/{name}.json"
     task = find_own_task(home, environ)
     if task is None:
         return variables
@@ -98,20 +111,27 @@ def build_launch_env_variables(
     return variables | {name: value for name, value in definition.no_update_variables if name not in environ}
 
 
+def _build_tool_arguments(
+    home: CommHome, definition: AgentDefinition, environ: Mapping[str, str], folder: str, address: str = ""
+) -> tuple[str, ...]:
+    # The setting that forbids a plugin on the command line forbids a server there too.
+    if plugin.explain_why_plugin_option_is_rejected(home, definition, environ):
+        return ()
+    server = (*trusted_program.ISOLATED_PYTHON, "-m", tools.SERVER_MODULE, definition.key, address)
+    return get_adapter(definition.key).build_tool_arguments(environ, folder, tuple(filter(None, server)))
+
+
 def list_allowed_poll_commands(environ: Mapping[str, str], folder: str) -> list[str]:
     writable = trusted_program.find_writable_folders(environ, folder)
     return poll_command.list_auto_approvable_poll_commands(environ, writable)
 
 
-def put_launcher_first(definition: AgentDefinition, environ: Mapping[str, str], folder: str) -> str:
+def put_launcher_first(definition: AgentDefinition, environ: Mapping[str, str]) -> str:
     """Return the agent's PATH, with the launcher first if the agent is allowed one of our commands by its name."""
     options = start_options.get_hook_loading_options(definition)
-    is_allowed_by_name = bool(definition.allow_poll or options.policy or options.config_variable)
-    launcher_folder = trusted_program.get_launcher_folder(environ)
-    if get_adapter(definition.key).escalates_commands:
-        # A launcher that the agent could replace would only hide a program that it cannot.
-        is_allowed_by_name = not trusted_program.find_writable_folders(environ, folder).holds(launcher_folder)
-    return f"{launcher_folder}:{environ['PATH']}" if is_allowed_by_name else environ["PATH"]
+    if definition.allow_poll or options.policy or options.config_variable:
+        return f"{trusted_program.get_launcher_folder(environ)}:{environ['PATH']}"
+    return environ["PATH"]
 
 
 def write_agent_launch_files(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> None:
@@ -155,6 +175,10 @@ def _build_launch_files(definition: AgentDefinition, environ: Mapping[str, str])
         model_hooks = _build_hook_settings(definition, environ, _list_model_hooks(definition))
         files[f"{_MODEL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(model_hooks).encode()
         files |= _build_plugin_manifest(_MODEL_PLUGIN, "Keeps the chosen model when sot-tui restarts this session")
+    if options.tool_event:
+        tool_hooks = _build_hook_settings(definition, environ, _list_tool_hooks(definition))
+        files[f"{_TOOLS_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(tool_hooks).encode()
+        files |= _build_plugin_manifest(_TOOLS_PLUGIN, "Keeps sub-agents away from this session's messages")
     if options.poll_event:
         entry = HookSpec(options.poll_event, f"allow-poll --agent {definition.key}", "bash", timeout_s=5)
         files[f"{_POLL_PLUGIN}/{plugin.HOOKS_FILE}"] = json.dumps(
@@ -212,6 +236,8 @@ def _select_command_line_plugins(
         names.append(installed_hooks.get_hooks_plugin_name(definition))
     if options.poll_event and not _has_command_line_option(definition, options.deny):
         names.append(_POLL_PLUGIN)
+    if options.tool_event and _must_pass_hooks_as_plugin(home, definition, environ):
+        names.append(_TOOLS_PLUGIN)
     if options.model_event and _must_pass_hooks_as_plugin(home, definition, environ):
         version = plugin.detect_agent_version(home, definition, environ)
         if start_options.list_hooks_supported_by_version(definition, _list_model_hooks(definition), version):
@@ -222,6 +248,11 @@ def _select_command_line_plugins(
 def _list_model_hooks(definition: AgentDefinition) -> list[HookSpec]:
     event = start_options.get_hook_loading_options(definition).model_event
     return [HookSpec(event, "model")] if event else []
+
+
+def _list_tool_hooks(definition: AgentDefinition) -> list[HookSpec]:
+    event = start_options.get_hook_loading_options(definition).tool_event
+    return [HookSpec(event, "own-tool", f"{tools.CLAUDE_PREFIX}.*")] if event else []
 
 
 def _must_pass_hooks_as_plugin(home: CommHome, definition: AgentDefinition, environ: Mapping[str, str]) -> bool:
@@ -241,7 +272,7 @@ def _select_hooks_to_pass_as_arguments(
     executable = settings.get_shell_quoted_executable_path(environ)
     installed = installed_hooks.find_installed_hook_commands(home, definition, environ, folder, sources)
     version = plugin.detect_agent_version(home, definition, environ)
-    hooks = (*definition.hooks, *_list_model_hooks(definition))
+    hooks = (*definition.hooks, *_list_model_hooks(definition), *_list_tool_hooks(definition))
     return [
         entry
         for entry in start_options.list_hooks_supported_by_version(definition, hooks, version)

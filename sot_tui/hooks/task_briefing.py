@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
+from sot_tui.agents.talk.tools import TOOLS_VARIABLE
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import BRIEFING_START
@@ -34,15 +35,15 @@ _REPORT = (
 )
 _SIBLINGS = (
     "Your task is one of a list, and other agents do the rest of the list. "
-    "`{program} list` shows their tasks and changed files. "
-    "Write to one only if you change something that it uses, such as a name or a format: "
-    "`{program} send @NAME 'text'`. Send no thanks. @operator is your user."
+    "`{program}list` shows their tasks and changed files. "
+    "Write to one as soon as you see that your changes affect its work, as when you change a name or a format that it "
+    "uses, or the same lines: `{program}send @NAME 'text'`. Send no thanks. @operator is your user."
 )
 _SEPARATE_FOLDERS = (
     "Their changes do not reach your folder. If you are told of one, write your code for it, but do not repeat it or "
     "wait for it. If tests fail only for lack of it, you are done; say so. Your user can merge both tasks together."
 )
-_ALONE = "To leave your user a message: `{program} send @operator 'text'`."
+_ALONE = "To leave your user a message: `{program}send @operator 'text'`."
 _OLD_PACKAGES = (
     "If you change the project's dependencies, the installed packages stay the old ones. "
     "Your own test runs then say nothing about the new ones, so mention that."
@@ -52,7 +53,8 @@ _OLD_PACKAGES = (
 def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_siblings: bool) -> str:
     """Return the briefing for a task's agent, which has this environment. It runs git."""
     definition = catalog.get_agent_definition(task.agent)
-    program = briefing.name_program(definition, environ)
+    has_tools = bool(environ.get(TOOLS_VARIABLE))
+    program = "" if has_tools else "sot-tui "
     points = [_CHOICES, _PLACE, _describe_check(task), _REPORT]
     if task.has_worktree:
         points.append(briefing.OLD_CODE)
@@ -60,8 +62,10 @@ def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_sibling
         points += [_SIBLINGS.format(program=program), _SEPARATE_FOLDERS]
     else:
         points.append(_ALONE.format(program=program))
-    if definition in catalog.PROTOCOL_AGENTS:  # we approve only their commands
-        points += [briefing.READ_MAIL.format(program=program), briefing.describe_how_to_run(definition)]
+    if has_tools:
+        points.append(briefing.USE_TOOLS)
+    elif definition in catalog.PROTOCOL_AGENTS:
+        points.append(briefing.READ_MAIL)
     points.append(briefing.RIGHTS)
     if sandbox := get_adapter(task.agent).find_sandbox(task.arguments):
         points += [sandbox.advice, _OLD_PACKAGES]

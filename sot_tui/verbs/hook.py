@@ -47,7 +47,8 @@ Events:
   form                       an MCP server opens a form: passes its words to the dashboard
   model                      you chose another model: keeps it for a restart
   subagent                   a command is about to run: keeps sub-agents away from messages, then like allow-poll
-  allow-poll                 lets the agent read its messages, and talk within its project or list, without asking
+  allow-poll                 lets the agent read its messages, or run its plan's check, without asking
+  own-tool                   one of our tools is about to run: keeps sub-agents away from it
   heartbeat                  a tool has run
   after-tool, tool-failed    like heartbeat, and announces new messages
   mail                       only announces new messages
@@ -66,6 +67,7 @@ _AGENT_EVENT_NAMES = {
     "prompt": ("UserPromptSubmit",),
     "blocked": ("PreToolUse",),
     "subagent": ("PreToolUse",),
+    "own-tool": ("PreToolUse",),
     "permission": ("PermissionRequest",),
     "heartbeat": ("PostToolUse", "PostToolUseFailure"),
     "stop": ("Stop",),
@@ -209,7 +211,7 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
     if not command:
         command = payload.get_object_field("toolArgs").get_str("command")
     # A cheap test first, since this runs before every shell command.
-    if "poll" not in command and "sot-tui" not in command and command != os.environ.get(ALLOWED_CHECK_VARIABLE):
+    if "poll" not in command and command != os.environ.get(ALLOWED_CHECK_VARIABLE):
         return
     from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
 
@@ -219,16 +221,14 @@ def _auto_approve_message_command(agent: str, payload: HookInput) -> None:
             _print_json_line(answer)
 
 
-def _approve_dialog_of_message_command(call: _HookInvocation) -> bool:
-    """Answer a permission request with Yes if `poll_permission` allows it, and return whether it did."""
-    if "sot-tui" not in call.input.get_object_field("tool_input").get_str("command"):
+def _answer_request_in_plan_mode(home: CommHome, call: _HookInvocation) -> bool:
+    """Answer Claude Code's request for permission to talk, and return whether that is what it was."""
+    is_planning = call.agent == catalog.DEFAULT.key and call.input.get_str("permission_mode") == "plan"
+    if not (is_planning and os.environ.get("SOT_WORKSPACE_ID")):
         return False
-    from sot_tui.hooks import poll_permission  # noqa: PLC0415  (each event imports only what it needs)
+    from sot_tui.hooks.approval import plan_mode  # noqa: PLC0415  (each event imports only what it needs)
 
-    answer = None
-    # Another agent runs an approved command as it was written, which needs more care.
-    if call.agent == catalog.DEFAULT.key:
-        answer = poll_permission.build_dialog_approval(call.input, os.environ, call.agent)
+    answer = plan_mode.answer_request(home, os.environ, call.input)
     if answer:
         _print_json_line(answer)
     return answer is not None
@@ -260,7 +260,7 @@ def _handle_hook_input(home: CommHome, event: str, agent: str, data: bytes | Inv
     if event == "prompt" and not payload.has_str("prompt"):
         print_stderr("sot-tui hook prompt: there is no prompt in its input; nothing was done")
         return False
-    if event in {"subagent", "allow-poll"}:
+    if event in {"subagent", "allow-poll", "own-tool"}:
         _deny_subagent_mail(payload)
         _auto_approve_message_command(agent, payload)
         return False
@@ -323,7 +323,7 @@ def _handle_hook_event(home: CommHome, call: _HookInvocation) -> bool:
             # During a turn, new mail is announced after a tool call or at the turn's end instead.
             if signalled and not signal_file.has_flag_file(mail_signals.TURN):
                 return _notify_agent_of_new_mail(home, call)
-        case "ask" if _approve_dialog_of_message_command(call):
+        case "ask" if _answer_request_in_plan_mode(home, call):
             pass  # the user is not asked, so there is nothing to record
         case "ask" | "form":
             _forward_permission_request(home, call, engine_environ, signal_file)
@@ -602,7 +602,7 @@ def _build_continue_turn_response(call: _HookInvocation, reason: str) -> dict[st
 
 
 def _deny_subagent_mail(payload: HookInput) -> None:
-    """Block a subagent's shell command if it sends or reads mail.
+    """Block a subagent's call if it sends or reads mail.
 
     This works even if there is no message folder, or the session is not registered.
     """

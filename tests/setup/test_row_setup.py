@@ -3,18 +3,13 @@
 import json
 import os
 import re
-import shlex
 import tomllib
-from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
 from sot_tui.agents import catalog
-from sot_tui.agents.sandboxes import codex_requests
-from sot_tui.agents.sessions import codex_settings
 from sot_tui.agents.talk import poll_command, trusted_program
-from sot_tui.base.errors import RefusedError
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
 from sot_tui.setup.doctor import hook_checks
@@ -209,28 +204,3 @@ def test_only_the_full_path_is_safe_if_the_agent_could_shadow_the_name(first):
     assert poll_command.list_auto_approvable_poll_commands(environ, writable) == [f"{QUOTED_COMMAND} poll"]
     writable = trusted_program.find_writable_folders(os.environ, str(Path(COMMAND).parents[1]))
     assert poll_command.list_auto_approvable_poll_commands(os.environ, writable) == []
-
-
-@pytest.mark.parametrize(
-    ("words", "more", "is_approved"),
-    [
-        (("/bin/bash", "-c", "sot-tui poll"), {}, True),
-        (("/bin/bash", "-c", "sot-tui poll && id"), {}, False),
-        (("./bash", "-c", "sot-tui poll"), {}, False),
-        (("/bin/bash", "script", "sot-tui poll"), {}, False),
-        (("/bin/bash", "-c", "sot-tui poll"), {"proposedExecpolicyAmendment": None}, False),
-        (("/bin/bash", "-c", "sot-tui poll"), {"additionalPermissions": {"network": True}}, False),
-        (("/bin/bash", "-c", "sot-tui poll"), {"kind": "writeStdin"}, False),
-    ],
-)
-@pytest.mark.usefixtures("trusted_installation")
-def test_only_the_bare_poll_is_approved_for_codex(box, monkeypatch, words, more, is_approved):
-    mode = codex_settings.ThreadMode("workspace-write", "on-request", is_planning=False)
-    thread = codex_settings.ThreadSettings(
-        "t1", mode, str(box.work), writable_folders=(), variables={}, is_subagent=False
-    )
-    monkeypatch.setattr(codex_settings, "fetch_thread_settings", lambda *_: thread)
-    monkeypatch.setenv("PATH", f"{os.path.dirname(COMMAND)}:/usr/bin:/bin")
-    params = {"command": shlex.join(words), "cwd": str(box.work), "proposedExecpolicyAmendment": ["sot-tui", "poll"]}
-    with nullcontext() if is_approved else pytest.raises(RefusedError):
-        codex_requests.require_approvable(params | more, os.environ, "")

@@ -14,10 +14,10 @@ NOW = 1000.0
     ("command", "is_held_back"),
     [
         ("sot-tui poll", True),
-        ("approve: '/my tools/sot-tui' send @shop hello", True),
-        ("approve Bash: /opt/bin/sot-tui merge --help", True),
+        ("approve: '/my tools/sot-tui' poll", True),
+        ("approve mcp__sot__send", True),
         ("", True),
-        ("approve: sot-tui merge @shop", False),
+        ("approve: sot-tui send @shop hello", False),
         ("approve: rm -r build; sot-tui poll", False),
     ],
 )

@@ -12,6 +12,7 @@ from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.summaries import codex_log, follower
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.process_proof import SystemProcessInfo, build_record_for_this_process
+from sot_tui.caller.announced_mail import NOTICE
 from sot_tui.comm import frames, inbox, registry
 from sot_tui.comm.home import CommHome, ensure_comm_home
 from sot_tui.engine.client import (
@@ -22,7 +23,7 @@ from tests.support.fake_system import JumpingClock, MountedDisk
 from tests.support.screens.fleets import NOW
 from tests.support.screens.scenes import Scene
 from tools.demo_records import RolloutWriter, TranscriptWriter
-from tools.pictures.terminals import CODEX_NOTICE, create_terminals
+from tools.pictures.terminals import create_terminals
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -80,7 +81,7 @@ def _summarise_codex_turn(home: Path, name: str, turn: SampleTurn) -> Conversati
     """Its turn began with a notice of mail."""
     rollout = RolloutWriter(home, Path("/src", name), name)
     rollout.path.unlink(missing_ok=True)
-    rollout.add_prompt(CODEX_NOTICE)
+    rollout.add_prompt(NOTICE)
     if turn.state == "o":
         rollout.add_answer(turn.text)
     else:

@@ -5,8 +5,7 @@ from __future__ import annotations
 import textwrap
 from typing import TYPE_CHECKING
 
-from sot_tui.agents.sessions.session import Session
-from sot_tui.caller.server_notice import build_server_notice
+from sot_tui.caller.announced_mail import NOTICE
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.screens.fake_viewer import FakeViewer
 from tools import demo_review
@@ -16,7 +15,6 @@ if TYPE_CHECKING:
 
     from sot_tui.engine.client import KeyPress
 
-CODEX_NOTICE = build_server_notice(Session("codex", ""))
 _BOLD = "1"
 _GREY = "38;2;153;153;153"
 _GREEN = "38;2;78;186;101"
@@ -127,7 +125,7 @@ ASKING_OUTPUT = (
     *_format_answer(demo_review.WAITING),
 )
 REVIEWING_OUTPUT = (
-    *textwrap.wrap(f"› {CODEX_NOTICE}", 78, subsequent_indent="  "),
+    *textwrap.wrap(f"› {NOTICE}", 78, subsequent_indent="  "),
     "",
     *_format_codex_command("sot-tui poll", demo_review.REQUEST),
     *_format_codex_command(demo_review.DIFF_COMMAND, "+    shares = [discount * p // total for p in prices]"),

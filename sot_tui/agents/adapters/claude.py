@@ -4,7 +4,11 @@
 
 from __future__ import annotations
 
-from sot_tui.agents.adapters.interface import AgentAdapter
+import json
+import os
+
+from sot_tui.agents import claude
+from sot_tui.agents.adapters.interface import AgentAdapter, ToolCaller
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -18,6 +22,9 @@ if TYPE_CHECKING:
     from sot_tui.agents.sandboxes.interface import AgentSandbox
     from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.events import TranscriptFormat
+
+_MANAGED_SERVERS = "managed-mcp.json"
+"""With this file of an administrator's, Claude Code exits if its command line names a server."""
 
 
 class ClaudeAdapter(AgentAdapter):
@@ -75,17 +82,31 @@ class ClaudeAdapter(AgentAdapter):
 
         return permissions.is_claude_guarded(environ, project, arguments)
 
-    def forbids_command(
-        self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
-    ) -> bool:
-        from sot_tui.agents import project_rules
-        from sot_tui.agents.sessions.session import parse_pid
-        from sot_tui.base import processes
+    def build_tool_arguments(self, environ: Mapping[str, str], folder: str, server: Argv) -> Argv:  # noqa: ARG002
+        from sot_tui.agents.talk.tools import SERVER
 
-        # Its command line also has the rules that an alias or its definition file adds.
-        pid = parse_pid(environ.get("CLAUDE_PID", ""))
-        command_line = processes.read_arguments_or_process_name(pid)[1:] if pid else []
-        return project_rules.does_claude_forbid_command(environ, (*arguments, *command_line), folder, spellings)
+        admin_folders = map(os.path.dirname, claude.TABLE.managed_settings)
+        if any(os.path.lexists(f"{admin_folder}/{_MANAGED_SERVERS}") for admin_folder in admin_folders):
+            return ()
+        # Without `alwaysLoad`, the model would have to search for the tools first.
+        config = {"mcpServers": {SERVER: {"command": server[0], "args": server[1:], "alwaysLoad": True}}}
+        return f"--mcp-config={json.dumps(config)}", f"--allowedTools=mcp__{SERVER}"
+
+    def identify_caller(self, meta: object, pid: int, environ: Mapping[str, str]) -> ToolCaller:  # noqa: ARG002
+        """A call does not tell a sub-agent from its parent, so a hook refuses those (`hooks/subagent.py`)."""
+        from sot_tui.agents.sessions import claude_files
+
+        return ToolCaller(claude_files.read_conversation_id(claude.TABLE.config_folder(environ), pid))
+
+    def forbids_command(self, environ: Mapping[str, str], arguments: Sequence[str], commands: Sequence[Argv]) -> bool:
+        from sot_tui.agents.talk import claude_rules
+
+        return claude_rules.forbids_command(environ, arguments, commands)
+
+    def forbids_tool(self, environ: Mapping[str, str], arguments: Sequence[str], tool: str) -> bool:
+        from sot_tui.agents.talk import claude_rules
+
+        return claude_rules.forbids_tool(environ, arguments, tool)
 
     def load_sandbox(self) -> AgentSandbox:
         from sot_tui.agents.sandboxes.claude import ClaudeSandbox

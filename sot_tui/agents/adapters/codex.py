@@ -8,7 +8,7 @@ import os
 import re
 
 from sot_tui.agents import codex
-from sot_tui.agents.adapters.interface import AgentAdapter, AgentRights
+from sot_tui.agents.adapters.interface import AgentAdapter, AgentRights, ToolCaller
 from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -31,8 +31,6 @@ _PROOF_SECS = 3.0
 
 class CodexAdapter(AgentAdapter):
     """Implements `AgentAdapter` for Codex. The base class documents each method."""
-
-    escalates_commands = True
 
     def load_transcript_format(self) -> TranscriptFormat:
         from sot_tui.agents.transcripts.codex_records import FORMAT
@@ -134,18 +132,25 @@ class CodexAdapter(AgentAdapter):
 
         return permissions.is_codex_guarded(environ, project, arguments)
 
-    def forbids_command(
-        self,
-        environ: Mapping[str, str],  # noqa: ARG002
-        arguments: Sequence[str],  # noqa: ARG002
-        folder: str,  # noqa: ARG002
-        spellings: Sequence[str],  # noqa: ARG002
-    ) -> bool:
-        """Codex applies its rules before it asks, and `sandboxes/codex_rules.py` sees whether one has matched."""
-        return False
+    def build_tool_arguments(self, environ: Mapping[str, str], folder: str, server: Argv) -> Argv:
+        from sot_tui.agents.talk import codex_tools
+
+        return codex_tools.build_arguments(environ, folder, server)
+
+    def identify_caller(self, meta: object, pid: int, environ: Mapping[str, str]) -> ToolCaller:  # noqa: ARG002
+        from sot_tui.agents.sessions.session import get_nested_text
+
+        source = get_nested_text(meta, "x-codex-turn-metadata", "thread_source")
+        parent = get_nested_text(meta, "x-codex-turn-metadata", "parent_thread_id")
+        return ToolCaller(get_nested_text(meta, "threadId"), is_subagent=source == "subagent" or bool(parent))
+
+    def forbids_command(self, environ: Mapping[str, str], arguments: Sequence[str], commands: Sequence[Argv]) -> bool:  # noqa: ARG002
+        from sot_tui.agents.talk import codex_rules
+
+        return codex_rules.forbids_command(environ, commands)
 
     def read_rights(self, run: AgentRun, environ: Mapping[str, str]) -> AgentRights | None:
-        """Ask its server, since the user can change the mode between two turns. Without a server it is unknown."""
+        """Ask its server. Without one, only a log that was written since its start tells the mode."""
         from sot_tui.agents.sessions import codex_settings
 
         session = run.session
@@ -158,6 +163,8 @@ class CodexAdapter(AgentAdapter):
             if run.row_folder:
                 sockets.insert(0, paths.answer_socket_path(run.row_folder))
             mode = codex_settings.fetch_mode(sockets, session.id)
+            if mode is None and run.started_at:
+                mode = codex_settings.read_last_mode(session.transcript, run.started_at)
         return AgentRights(mode.is_guarded, mode.may_only_read) if mode else None
 
     def build_briefing_arguments(

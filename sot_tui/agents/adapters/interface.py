@@ -51,14 +51,20 @@ class AgentRights(NamedTuple):
     """It may only read, or only plan."""
 
 
+class ToolCaller(NamedTuple):
+    """Who has called one of our tools."""
+
+    conversation: str = ""
+    """Empty if it is not known."""
+    is_subagent: bool = False
+
+
 class AgentAdapter:
     """An agent's capabilities. The default methods describe an agent that lacks the capability.
 
     Adapters keep no state, and their methods may block. `folder` is always a config folder of the agent.
     """
 
-    escalates_commands = False
-    """A message command leaves its sandbox only if the agent asks for that, and then runs as it was written."""
     editing_mode: str | None = None
     """The start mode in which it may only edit, if our hook can then allow it a command."""
 
@@ -132,10 +138,23 @@ class AgentAdapter:
         """Return whether it would start in a sandbox, or in a mode that asks or judges. None if that is unknown."""
         return None
 
-    def forbids_command(
-        self, environ: Mapping[str, str], arguments: Sequence[str], folder: str, spellings: Sequence[str]
-    ) -> bool:
-        """Return whether the user's rules may deny a shell command, or ask for it. Raises RefusedError if unknown."""
+    def build_tool_arguments(self, environ: Mapping[str, str], folder: str, server: Argv) -> Argv:
+        """Return the arguments that give it our tools, approved, for one run. `server` starts their MCP server."""
+        return ()
+
+    def identify_caller(self, meta: object, pid: int, environ: Mapping[str, str]) -> ToolCaller:
+        """Work out who has called a tool, from the call's `_meta` and the agent's process."""
+        return ToolCaller()
+
+    def forbids_command(self, environ: Mapping[str, str], arguments: Sequence[str], commands: Sequence[Argv]) -> bool:
+        """Return whether the user's rules may deny, or ask for, any of these commands. Raises RefusedError if unknown.
+
+        The agent must be an ancestor of this process, with this environment and the user's `arguments`.
+        """
+        return True
+
+    def forbids_tool(self, environ: Mapping[str, str], arguments: Sequence[str], tool: str) -> bool:
+        """Like `forbids_command`, for a tool by its full name."""
         return True
 
     def read_rights(self, run: AgentRun, environ: Mapping[str, str]) -> AgentRights | None:

@@ -1,9 +1,7 @@
-"""A helper process for the Codex server of one terminal. It registers sot-tui's skills and approves its commands.
+"""A helper process for the Codex server of one terminal.
 
-Codex's sandbox blocks the commands with which an agent talks, and Codex's command line accepts neither approval rules
-nor skills. So the helper approves the requests that `sandboxes/codex_requests.py` allows. It declines one that the
-model can put right by itself, and says how. In a plan's sandbox it declines every other request to leave that sandbox.
-It answers nothing else.
+It registers sot-tui's skills, which Codex's command line cannot do. In a plan's sandbox it declines every request to
+leave that sandbox, since nobody is there to be asked. It answers nothing else.
 
 The helper also keeps the server alive. The server is killed when a certain pipe closes (see `own_server`), and npm's
 launcher closes the copy that Codex's terminal client holds. So the helper holds the pipe until that client exits.
@@ -23,18 +21,15 @@ from contextlib import suppress
 from sot_tui.agents import codex, start_options
 from sot_tui.agents.channels.request_form import list_or_empty
 from sot_tui.agents.channels.server_forms import COMMAND, EDIT, RIGHTS
-from sot_tui.agents.sandboxes import codex_requests
 from sot_tui.agents.sandboxes.git_guard import remove_stale_cherry_pick
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
 from sot_tui.agents.sessions.websocket import WebSocket
-from sot_tui.agents.talk import message_verbs, trusted_program
+from sot_tui.agents.talk import trusted_program
 from sot_tui.base.clock import SystemClock
-from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
     from typing import Any
 
 _YEAR_SECS = 365 * 86400.0
@@ -46,7 +41,7 @@ _REFUSALS: dict[str, dict[str, object]] = {
 
 
 def start_codex_server_helper(socket: str, pipe: int) -> None:
-    """Start the background process that registers skills and approves commands on the Codex server at `socket`.
+    """Start the background process that serves the Codex server at `socket`.
 
     The server is killed when the descriptor `pipe` closes. The new process inherits it, and keeps it open until the
     calling process exits.
@@ -63,7 +58,6 @@ class _CodexHelperClient:
 
     def __init__(self, socket: str) -> None:
         self._server = WebSocket(SystemClock())
-        self._socket = socket
         self._last_id = 0
         self._subscribed: set[str] = set()
         self._workspace = os.getcwd()
@@ -78,8 +72,11 @@ class _CodexHelperClient:
         # A user who has installed the skills needs no second copy.
         if not os.path.exists(f"{codex.TABLE.config_folder(os.environ)}/skills/sot-comm"):
             self._send_request("skills/extraRoots/set", extraRoots=[start_options.skills_folder(os.environ)])
+        # Outside a plan's sandbox, the server's notifications are only drained.
         while True:
             message = self._server.receive()
+            if not os.environ.get(SANDBOX_VARIABLE):
+                continue
             method = get_nested_text(message, "method")
             params = message.get("params")
             if method == "thread/status/changed":
@@ -87,35 +84,10 @@ class _CodexHelperClient:
                     get_nested_text(params, "threadId"),
                     list_or_empty(get_nested_value(params, "status", "activeFlags")),
                 )
-                if os.environ.get(SANDBOX_VARIABLE) and get_nested_text(params, "status", "type") == "idle":
+                if get_nested_text(params, "status", "type") == "idle":
                     remove_stale_cherry_pick(os.environ.get("SOT_WORKSPACE_ROOT", self._workspace))
-            elif method == COMMAND and isinstance(params, dict):
-                self._answer_command(message.get("id"), params)
-            elif method in _REFUSALS and os.environ.get(SANDBOX_VARIABLE):
+            elif method in _REFUSALS:
                 self._server.send(id=message.get("id"), result=_REFUSALS[method])
-
-    def _answer_command(self, request_id: object, params: Mapping[str, Any]) -> None:
-        try:
-            codex_requests.require_approvable(params, os.environ, self._socket)
-        except RefusedError as refused:
-            self._decline_command(request_id, params, refused)
-        else:
-            self._server.send(id=request_id, result={"decision": "accept"})
-
-    def _decline_command(self, request_id: object, params: Mapping[str, Any], refused: RefusedError) -> None:
-        """Decline a request if its user need not be asked, or cannot be. Otherwise leave it open."""
-        is_mistake = isinstance(refused, codex_requests.MistakeError)
-        if not (is_mistake or os.environ.get(SANDBOX_VARIABLE)):
-            return
-        call = codex_requests.parse_shell_call(params)
-        if is_mistake or (call and message_verbs.begins_with_writing_verb(call.line)):
-            # Codex itself would say only that the user has rejected it.
-            self._tell_model(params.get("threadId"), message_verbs.describe_refusal(refused.message))
-        self._server.send(id=request_id, result=_REFUSALS[COMMAND])
-
-    def _tell_model(self, thread: object, text: str) -> None:
-        note = {"type": "message", "role": "developer", "content": [{"type": "input_text", "text": text}]}
-        self._send_request("thread/inject_items", threadId=thread, items=[note])
 
     def _update_thread_subscription(self, thread: str, flags: list[Any]) -> None:
         """Subscribe to a Codex thread while it awaits approval, and unsubscribe afterwards.

@@ -5,6 +5,8 @@
 // does not load, Claude Code runs them itself.
 
 const paths = PATHS;
+const CLEAR = "CLEAR_PYTHON_VARIABLES"; // or sot-tui would load the project's code, outside the agent's sandbox
+export const ownCommand = ["/bin/sh", "-c", `${CLEAR}; exec "$0" "$@"`, paths[0]];
 const TIMEOUT_MS = 15_000;
 const HOOKS = {
   PreToolUse: { matcher: "Bash", names: ["subagent"] },
@@ -25,7 +27,8 @@ function findHookName(event, group, handler) {
   if ((group.matcher ?? "") !== HOOKS[event].matcher || handler.type !== "command" || handler.if) return undefined;
   const programs = paths.flatMap((path) => [path, `'${path.replaceAll("'", `'"'"'`)}'`]);
   const prefixes = programs.flatMap((program) => [program, `test -x ${program} || exit 0; exec ${program}`]);
-  return HOOKS[event].names.find((name) => prefixes.some((prefix) => handler.command === `${prefix} hook ${name}`));
+  const command = handler.command?.replace(`${CLEAR}; `, "");
+  return HOOKS[event].names.find((name) => prefixes.some((prefix) => command === `${prefix} hook ${name}`));
 }
 
 function withoutOurHooks(settings) {
@@ -68,7 +71,7 @@ async function stopServer($) {
 
 // The server ends each answer with an empty line.
 async function askServer($, name, input, env) {
-  const { token } = (server ??= await $.process.open({ argv: [paths[0], "hook", "serve"] }));
+  const { token } = (server ??= await $.process.open({ argv: [...ownCommand, "hook", "serve"] }));
   const timer = $.clock.after(TIMEOUT_MS, () => void stopServer($));
   try {
     await $.process.send({ token, text: `${JSON.stringify({ event: name, env })}\n${input}\n` });
@@ -108,22 +111,12 @@ async function getHookOutput($, input) {
   return JSON.parse((await request).trim() || "{}").hookSpecificOutput ?? {};
 }
 
-// Returns the folder in which the next command runs. Without it, the hook approves no relative path.
-async function findFolder($) {
-  try {
-    return await $.session.cwd();
-  } catch {
-    return undefined;
-  }
-}
-
 async function beforeCommand($, event, next) {
   const { tool, tool_use_id, ...tool_input } = event;
   const agent_id = agentIds.get(tool_use_id);
-  const mayBeAllowed = /poll|sot-tui/.test(event.command) || event.command === (await $.env.get("SOT_TUI_ALLOWED_CHECK"));
+  const mayBeAllowed = /poll/.test(event.command) || event.command === (await $.env.get("SOT_TUI_ALLOWED_CHECK"));
   if (!agent_id && !mayBeAllowed) return next(event); // the hook has nothing to say about these
-  const cwd = await findFolder($);
-  const output = await getHookOutput($, { hook_event_name: "PreToolUse", tool_name: tool, tool_input, agent_id, cwd });
+  const output = await getHookOutput($, { hook_event_name: "PreToolUse", tool_name: tool, tool_input, agent_id });
   if (output.permissionDecision === "deny") return { deny: output.permissionDecisionReason };
   const others = await next(event);
   const isOverruled = others.deny !== undefined || others.ask !== undefined;

@@ -19,9 +19,6 @@ from sot_tui.agents.sandboxes.caches import build_cache_variables
 from sot_tui.agents.sandboxes.git_guard import GitGuard
 from sot_tui.agents.sandboxes.interface import AgentSandbox, run_trial
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value
-from sot_tui.agents.talk import trusted_program
-from sot_tui.agents.talk.message_verbs import TASK_VERBS
-from sot_tui.base import program as own_program
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_backends import procfs
@@ -73,14 +70,14 @@ class ClaudeSandbox(AgentSandbox):
         "tests only need ports or sockets of their own, go ahead with two tries, since our own check allows those"
     )
 
-    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:
+    def complete(self, setup: Argv, place: SandboxPlace, environ: Mapping[str, str]) -> Argv:  # noqa: ARG002
         others = list(setup)
         settings = {}
         if "--settings" in others:  # our hooks and status line
             index = others.index("--settings")
             settings = json.loads(others[index + 1])
             del others[index : index + 2]
-        settings["sandbox"] = {**_SANDBOX, "excludedCommands": _list_message_commands(environ, place.root)}
+        settings["sandbox"] = {**settings.get("sandbox", {}), **_SANDBOX}
         # In these rules, `//` is the root of the file system. An agent that starts in a package gets the checkout.
         root = re.sub(r"[][*?\\]", r"\\\g<0>", place.root)
         allowed = settings.setdefault("permissions", {}).setdefault("allow", [])
@@ -142,13 +139,6 @@ def _create_late_git_paths(place: SandboxPlace) -> None:
             os.makedirs(path, exist_ok=True)
         elif not os.path.exists(path):
             open(path, "ab").close()
-
-
-def _list_message_commands(environ: Mapping[str, str], root: str) -> list[str]:
-    """Return the commands that run outside the sandbox if they are allowed at all. Only our hook allows one."""
-    trusted = trusted_program.list_trusted_programs(environ, trusted_program.find_writable_folders(environ, root))
-    full_paths = [own_program.shell_quote(name) for name in trusted if name != own_program.NAME]
-    return [f"{path} {verb}{rest}" for path in full_paths for verb in TASK_VERBS for rest in ("", " *")]
 
 
 def _remove_placeholders(place: SandboxPlace) -> None:

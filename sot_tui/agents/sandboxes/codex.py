@@ -1,7 +1,7 @@
 """Builds the arguments that run Codex in its own sandbox, and tests that the sandbox works on this machine.
 
-Codex asks for approval before it runs a command outside the sandbox. `doors/server_companion.py` answers for the user:
-it approves the command that reads the agent's mail, and declines the others.
+Codex asks for approval before it runs a command outside the sandbox. `doors/server_companion.py` declines for the
+user.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class CodexSandbox(AgentSandbox):
         "-s --sandbox -c=default_permissions --config=default_permissions -p --profile --yolo "
         f"--dangerously-bypass-approvals-and-sandbox --approve-for-me {codex.TABLE.options.local}"
     )
-    advice = "Your other commands run in a sandbox, without a network. Every request to escalate one is declined."
+    advice = "Your commands run in a sandbox, without a network. Every request to escalate one is declined."
     way_out = (
         "Its sandbox allows no port, socket or download. Try Claude Code. If the tests only need ports or sockets of "
         "their own, go ahead with two tries, since our own check allows those"

@@ -28,6 +28,7 @@ from sot_tui.agents import claude, conversations, limit_messages
 from sot_tui.agents.report import BLOCKED, ERROR, FILE, IDLE, WORKING, BackgroundTask, StatusReport
 from sot_tui.agents.sessions.session import (
     MENU,
+    CachedFileReader,
     Session,
     drop_future_start,
     get_nested_text,
@@ -47,6 +48,7 @@ from sot_tui.agents.sessions.usage import (
 )
 from sot_tui.agents.transcripts.summaries import wording
 from sot_tui.base import processes
+from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 
@@ -55,7 +57,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from sot_tui.agents.sessions.claude_transcripts import ClaudeTranscriptReader
-    from sot_tui.agents.sessions.session import CachedFileReader
     from sot_tui.agents.transcripts.summaries.summary import ConversationSummary
     from sot_tui.base.clock import Clock
     from sot_tui.base.process_proof import ProcessInfoProvider
@@ -248,6 +249,12 @@ def read_session_status(files: CachedFileReader, folder: str, pid: int) -> Statu
     files.evict_files_unused_in_last_scan()
     written = files.read_and_parse(f"{folder}/{FOLDER}/{pid}.json", _parse_session_file)
     return written.session.report if written else StatusReport()
+
+
+def read_conversation_id(folder: str, pid: int) -> str:
+    """Return the id of the conversation that the process with this pid has open, or "" if that is not known."""
+    written = CachedFileReader(Disk()).read_and_parse(f"{folder}/{FOLDER}/{pid}.json", _parse_session_file)
+    return written.session.id if written else ""
 
 
 def _parse_session_file(data: bytes) -> _ParsedClaudeSessionFile | None:

@@ -1,18 +1,18 @@
-"""Reads the settings under which a Codex thread runs now: from its server, or from its log while it is stopped."""
+"""Reads the permission mode under which a Codex thread runs now: from its server, or else from its log."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 
 from sot_tui.agents.channels.request_form import list_or_empty
-from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, search_log_backwards
+from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_timestamp, search_log_backwards
 from sot_tui.agents.sessions.websocket import WebSocket
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.jsonline import get_str
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable
     from typing import Any
 
 _TIMEOUT_SECS = 4.0
@@ -36,18 +36,7 @@ class ThreadMode(NamedTuple):
         return self.is_planning or self.sandbox in _READ_ONLY
 
 
-class ThreadSettings(NamedTuple):
-    id: str
-    mode: ThreadMode
-    folder: str
-    writable_folders: tuple[str, ...]
-    """Those that it has besides `folder` and the temporary ones."""
-    variables: Mapping[str, str]
-    """What the settings add to the environment of its commands."""
-    is_subagent: bool
-
-
-def fetch_thread_settings(socket: str, thread_id: str) -> ThreadSettings:
+def _fetch_mode(socket: str, thread_id: str) -> ThreadMode:
     """Ask the server that has a thread open. Raises OSError."""
     server = WebSocket(SystemClock())
     with server.socket:
@@ -64,25 +53,10 @@ def fetch_thread_settings(socket: str, thread_id: str) -> ThreadSettings:
             # Only a resume tells the mode, and it needs a log. Before the first turn, this call creates one.
             _call(server, "thread/read", threadId=thread_id, includeTurns=True)
         resumed = _call(server, "thread/resume", threadId=thread_id, excludeTurns=True)
-        folder = get_str(resumed, "cwd")
-        config = _call(server, "config/read", cwd=folder).get("config")
-    mode = ThreadMode(
+    return ThreadMode(
         sandbox=get_nested_text(resumed, "sandbox", "type"),
         approval_policy=get_str(resumed, "approvalPolicy"),
         is_planning=get_nested_text(resumed, "collaborationMode", "mode") == "plan",
-    )
-    writable = (
-        *list_or_empty(resumed.get("runtimeWorkspaceRoots")),
-        *list_or_empty(get_nested_value(resumed, "sandbox", "writableRoots")),
-    )
-    variables = get_nested_value(config, "shell_environment_policy", "set")
-    return ThreadSettings(
-        id=thread_id,
-        mode=mode,
-        folder=folder,
-        writable_folders=tuple(map(str, writable)),
-        variables=variables if isinstance(variables, dict) else {},
-        is_subagent=bool(get_nested_text(thread, "parentThreadId")),
     )
 
 
@@ -90,7 +64,7 @@ def fetch_mode(sockets: Iterable[str], thread_id: str) -> ThreadMode | None:
     """Return a thread's mode, or None if none of these servers has it open."""
     for socket in sockets:
         with suppress(OSError):
-            return fetch_thread_settings(socket, thread_id).mode
+            return _fetch_mode(socket, thread_id)
     return None
 
 
@@ -105,14 +79,35 @@ def _call(server: WebSocket, method: str, **params: object) -> dict[str, Any]:
     return result
 
 
-def read_last_mode(transcript: str) -> ThreadMode | None:
-    """Return the mode of a stopped thread's last turn, in which it will be resumed."""
-    for record in search_log_backwards(transcript, b'"turn_context"'):
-        if record.get("type") == "turn_context":
-            turn = record.get("payload")
-            return ThreadMode(
-                sandbox=get_nested_text(turn, "sandbox_policy", "type"),
-                approval_policy=get_nested_text(turn, "approval_policy"),
-                is_planning=get_nested_text(turn, "collaboration_mode", "mode") == "plan",
-            )
+def read_last_mode(transcript: str, since: float = 0.0) -> ThreadMode | None:
+    """Return the mode that a thread's log has last recorded, or None if that was before `since`.
+
+    Codex records it for each turn, and at once when the user changes it.
+    """
+    for record in search_log_backwards(transcript, b'"approval_policy"'):
+        payload = record.get("payload")
+        settings = payload if record.get("type") == "turn_context" else get_nested_value(payload, "thread_settings")
+        if settings is None:
+            continue
+        if parse_timestamp(record.get("timestamp")) < since:
+            return None
+        return ThreadMode(
+            sandbox=_name_logged_sandbox(settings),
+            approval_policy=get_nested_text(settings, "approval_policy"),
+            is_planning=get_nested_text(settings, "collaboration_mode", "mode") == "plan",
+        )
     return None
+
+
+def _name_logged_sandbox(settings: object) -> str:
+    """The profile comes first, since Codex also calls full access with one denied file `workspace-write`."""
+    profile = get_nested_value(settings, "permission_profile")
+    if profile is None:
+        return get_nested_text(settings, "sandbox_policy", "type")
+    if get_nested_text(profile, "file_system", "type") != "restricted":
+        return ""
+    entries = list_or_empty(get_nested_value(profile, "file_system", "entries"))
+    writable = [entry for entry in entries if get_nested_text(entry, "access") == "write"]
+    if any(get_nested_text(entry, "path", "value", "kind") == "root" for entry in writable):
+        return ""
+    return "workspace-write" if writable else "read-only"

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+
 from sot_tui.agents.talk import trusted_program
+from sot_tui.agents.talk.tools import CLAUDE_PREFIX
 from sot_tui.base import paths, program
 from sot_tui.base.light_typing import TYPE_CHECKING
 
@@ -24,6 +27,12 @@ def is_poll_command(line: str, environ: Mapping[str, str]) -> bool:
     """Return whether a command line is exactly `sot-tui poll`, the command with which an agent reads its mail."""
     line = line.strip(" \n")
     return line in BY_NAME or (line.endswith(" poll") and line in list_poll_commands(environ))
+
+
+def may_need_no_question(description: str) -> bool:
+    """Return whether a request's description, such as "approve: sot-tui poll", names a poll or one of our tools."""
+    command = rf"(?:'[^']*/|\S*/)?(?:{program.NAME}'? +poll\b|{re.escape(SCRIPT)})"
+    return bool(re.match(rf"(?:approve[^:]*: )?{command}|(?:approve )?{CLAUDE_PREFIX}", description))
 
 
 def list_auto_approvable_poll_commands(environ: Mapping[str, str], writable: WritableFolders) -> list[str]:

@@ -20,7 +20,6 @@ from sot_tui.agents.definition import DAY_S
 from sot_tui.agents.sessions.session import BY_SERVER, BY_SIGNAL_FILE, Session
 from sot_tui.base import paths
 from sot_tui.caller import announced_mail
-from sot_tui.caller.server_notice import build_server_notice
 from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.mail.admission import admit_mail
@@ -243,7 +242,7 @@ class MailNoticeService:
                 if by_server:
                     is_accepted = self._queue_via_server(session)
                 else:
-                    is_accepted = get_adapter(session.agent).queue_message(session, build_server_notice(session))
+                    is_accepted = get_adapter(session.agent).queue_message(session, announced_mail.NOTICE)
                 if not is_accepted:
                     raise ConnectionError("Codex did not take the notice")
             except TimeoutError:  # the notice may still arrive, so the claim stays
@@ -258,7 +257,7 @@ class MailNoticeService:
 
     def _queue_via_server(self, session: Session) -> bool:
         server = self._find_server(session)
-        return server is not None and server.queue_message(session.id, build_server_notice(session))
+        return server is not None and server.queue_message(session.id, announced_mail.NOTICE)
 
     def _find_server(self, session: Session) -> AgentServer | None:
         return next((server for server in self._sessions.list_servers() if server.has_thread(session.id)), None)

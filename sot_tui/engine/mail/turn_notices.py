@@ -10,7 +10,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sot_tui.caller import announced_mail
-from sot_tui.caller.server_notice import build_server_notice
 
 if TYPE_CHECKING:
     from sot_tui.agents.adapters.server import AgentServer
@@ -56,7 +55,7 @@ class TurnNotifier:
         self._last_try = notice
         self.has_claim = True
         # After an error of the connection the notice may still arrive, so the claim stays.
-        if not server.add_notice_to_turn(self._session_id, build_server_notice(session)):
+        if not server.add_notice_to_turn(self._session_id, announced_mail.NOTICE):
             self.release_claim()
             raise ConnectionError("its server did not take the notice")
         return True

@@ -131,7 +131,7 @@ def plan_launch(
         return tuple(word.replace("{id}", conversation).replace("{path}", agent_env["PATH"]) for word in argv)
 
     # Build the agent's own command line, which may hold its PATH.
-    agent_env["PATH"] = row_setup.put_launcher_first(definition, agent_env, row.root)
+    agent_env["PATH"] = row_setup.put_launcher_first(definition, agent_env)
     extra, positional = arguments.split_at_double_dash(extra)
     options = (*fill_argv_placeholders(definition.start), *extra)
     if old_conversation:
@@ -216,7 +216,7 @@ def _build_setup_variables(
     # Only the opencode that has this flag is known to add our rule to the user's, and not to replace one of theirs.
     allowed = row_setup.list_allowed_poll_commands(agent_env, row.cwd) if has_server_flag else []
     allows_poll = poll_command.SCRIPT in allowed
-    variables = row_setup.build_launch_env_variables(home, definition, agent_env, allows_poll=allows_poll)
+    variables = row_setup.build_launch_env_variables(home, definition, agent_env, row.cwd, allows_poll=allows_poll)
     if _find_sandbox(row):
         variables[SANDBOX_VARIABLE] = "1"
     return variables

@@ -1,42 +1,78 @@
-"""Finds the addresses that a command would write to, as the command itself will resolve them."""
+"""Finds the agents that a call would write to, as its verb will resolve them."""
 
 from __future__ import annotations
 
-from sot_tui.base.errors import RefusedError
+from sot_tui.base.errors import RefusedError, UsageError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import questions, registry
 from sot_tui.fleet.queries import recipients
+from sot_tui.fleet.reading.current import read_fleet
+from sot_tui.fleet.roster import get_roster
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.talk.message_commands import MessageCommand
+    from sot_tui.agents.talk.tool_calls import ToolCall
     from sot_tui.comm.home import CommHome
+    from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.values.fleet import Fleet
+
+_NAME_CHARS = 80
+_RESTART_SECS = 90.0
+"""How long a call waits for an engine, which may be restarting."""
+_RETRY_SECS = 0.5
 
 
-def read_address_book(home: CommHome) -> registry.Registry:
-    """Raises RefusedError."""
+def wait_for_fleet(home: CommHome, environ: Mapping[str, str]) -> Fleet:
+    """Return the fleet as the engine knows it. Raises RefusedError.
+
+    Only an engine counts the messages between two agents, and takes one for the user.
+    """
+    deadline = home.clock.monotonic() + _RESTART_SECS
+    while (fleet := read_fleet(home, environ, _read_address_book(home), is_brief=True)).idle_exchanges is None:
+        if home.clock.monotonic() > deadline:
+            raise RefusedError("neither the dashboard nor the background service is running")
+        home.clock.sleep(_RETRY_SECS)
+    return fleet
+
+
+def find_addresses_written_to(home: CommHome, environ: Mapping[str, str], call: ToolCall) -> set[str]:
+    """Return the addresses that a message reaches, without the user's. Raises SotError."""
+    snapshot = _read_address_book(home)
+    if call.verb == "answer":
+        addresses = _find_askers(home, snapshot, environ["SOT_WORKSPACE_ID"], call.operands["id"])
+    else:
+        try:
+            addresses = {recipients.resolve_recipient(home, environ, snapshot, call.operands["to"])}
+        except RefusedError as refused:
+            raise UsageError(refused.message) from refused
+    return addresses - {recipients.read_user_address(home, environ)}
+
+
+def find_sender_and_recipient(fleet: Fleet, environ: Mapping[str, str], address: str) -> tuple[AgentView, AgentView]:
+    """Return the agent that has this environment, and the one at `address`. Raises RefusedError."""
+    roster = get_roster(fleet)
+    sender = roster.find_in_terminal(environ["SOT_WORKSPACE_ID"])
+    recipient = roster.find(address)
+    if sender is None:
+        raise RefusedError("your own terminal is not listed")
+    if recipient is None or recipient.address != address:
+        raise RefusedError(f"@{sanitize_line(address, _NAME_CHARS)} is none of the addresses that list shows here")
+    return sender, recipient
+
+
+def _read_address_book(home: CommHome) -> registry.Registry:
     snapshot = registry.read_registry(home)
     if isinstance(snapshot, registry.RegistryReadFailed):
         raise RefusedError("the address book could not be read")
     return snapshot
 
 
-def list_addresses_in_terminal(snapshot: registry.Registry, row: str) -> list[str]:
+def _find_askers(home: CommHome, snapshot: registry.Registry, row: str, question_id: str) -> set[str]:
     entries = snapshot.entries_by_handle
-    return [address for address in entries if (snapshot.entry(address) or {}).get("workspace_id") == row]
-
-
-def find_agents_written_to(
-    home: CommHome, environ: Mapping[str, str], snapshot: registry.Registry, command: MessageCommand
-) -> set[str]:
-    """Return the addresses that a `send`, `ask` or `answer` reaches, without the user's. Raises SotError."""
-    if command.recipient:
-        addresses = {recipients.resolve_recipient(home, environ, snapshot, command.recipient)}
-    else:
-        own_addresses = list_addresses_in_terminal(snapshot, environ["SOT_WORKSPACE_ID"])
-        asked = [questions.read_questions(home, address).get(command.question_id) for address in own_addresses]
-        if not (asked and all(asked)):
-            raise RefusedError(f"nobody has asked you a question with the id {command.question_id}")
-        addresses = {question.asker for question in asked if question}
-    return addresses - {recipients.read_user_address(home, environ)}
+    own_addresses = [address for address in entries if (snapshot.entry(address) or {}).get("workspace_id") == row]
+    asked = [questions.read_questions(home, address).get(question_id) for address in own_addresses]
+    if not (asked and all(asked)):
+        raise UsageError(f"nobody has asked you a question with the id {sanitize_line(question_id, _NAME_CHARS)}")
+    return {question.asker for question in asked if question}

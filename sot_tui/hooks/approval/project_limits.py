@@ -7,9 +7,7 @@ not, and two agents could keep each other busy for ever. Both are left to the ag
 
 from __future__ import annotations
 
-import os
-
-from sot_tui.agents import catalog, conversations, project_rules
+from sot_tui.agents import catalog
 from sot_tui.agents.adapters.interface import AgentRun
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions.linked_worktrees import find_repository
@@ -17,79 +15,59 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet.queries import agent_names
-from sot_tui.fleet.reading.current import read_fleet, update_engine
-from sot_tui.fleet.roster import get_roster
+from sot_tui.fleet.reading.current import update_engine
 from sot_tui.fleet.user_marks import UserPreferencesFile
-from sot_tui.hooks.approval import addressees
+from sot_tui.hooks.approval import addressees, denied_files
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sot_tui.agents.adapters.interface import AgentRights
-    from sot_tui.agents.talk.message_commands import MessageCommand
+    from sot_tui.agents.talk.tool_calls import ToolCall
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values.fleet import Fleet
+
+_MAY_ONLY_READ = "you may only read or plan, and the other agent could act for you"
 
 
 class ProjectLimits:
     """The limits of the agent whose environment is `environ`. Methods raise SotError or OSError."""
 
-    def __init__(self, home: CommHome, environ: Mapping[str, str], agent: str, conversation: str) -> None:
+    def __init__(self, home: CommHome, environ: Mapping[str, str], agent: str) -> None:
         self._home = home
         self._environ = environ
-        self._agent = agent
-        self._conversation = conversation
-        self._row = environ["SOT_WORKSPACE_ID"]
-        self._root = environ.get("SOT_WORKSPACE_ROOT", "")
-        if not self._root:
-            raise RefusedError("its project is not known")
-        self.arguments = conversations.read_extra_arguments(home, paths.row_folder(environ, self._row), agent)
-        """Those that the user has given the agent, which may hold permission rules."""
+        self._conversation = environ.get(catalog.get_agent_definition(agent).session_variable, "")
+        self._root = environ["SOT_WORKSPACE_ROOT"]
 
-    def check_command(self, command: MessageCommand, folder: str, *, is_planning: bool) -> None:
-        """Refuse a command that leaves these limits. It would run in `folder`."""
-        if command.list_file:
-            self._check_list_file(command.list_file, folder)
-        elif command.shown_agent:
+    def check_call(self, call: ToolCall, *, is_planning: bool) -> None:
+        """Refuse a call that leaves these limits."""
+        if call.verb == "show":
             marks = UserPreferencesFile(self._home, self._environ).read()
-            self._check_project(agent_names.resolve_agent_or_task(self._read_fleet(), marks, command.shown_agent))
-        elif command.recipient or command.question_id:
-            snapshot = addressees.read_address_book(self._home)
-            for address in addressees.find_agents_written_to(self._home, self._environ, snapshot, command):
+            fleet = addressees.wait_for_fleet(self._home, self._environ)
+            self._check_project(agent_names.resolve_agent_or_task(fleet, marks, call.operands["name"]))
+        elif call.is_message:
+            fleet = addressees.wait_for_fleet(self._home, self._environ)
+            for address in addressees.find_addresses_written_to(self._home, self._environ, call):
                 if is_planning:
-                    raise RefusedError("its sender may only plan")
-                self._check_message_to(address)
+                    raise RefusedError(_MAY_ONLY_READ)
+                self._check_message_to(fleet, address, call.whole_text)
 
-    def _check_list_file(self, name: str, folder: str) -> None:
-        typed_path = os.path.join(folder, name)
-        path = os.path.realpath(typed_path)
-        root = os.path.realpath(self._root)
-        if not (os.path.isabs(typed_path) and path.startswith(f"{root}/") and os.path.isfile(path)):
-            raise RefusedError("the list is no regular file in its folder")
-        project = paths.split_worktree_path(root)[1] or root
-        agent = project_rules.AgentInProject(self._agent, self._environ, self.arguments, (root,), (project,))
-        denied_files = project_rules.DeniedFiles(agent, only_own=True)
-        if path in denied_files or os.path.normpath(typed_path) in denied_files:
-            raise RefusedError("its rules do not let it read the list")
-
-    def _check_message_to(self, address: str) -> None:
-        fleet = self._read_fleet()
-        roster = get_roster(fleet)
-        sender = roster.find_in_terminal(self._row)
-        recipient = roster.find(address)
-        if sender is None or recipient is None or recipient.address != address:
-            raise RefusedError(f"@{address} or its sender is not listed")
+    def _check_message_to(self, fleet: Fleet, address: str, text: str) -> None:
+        sender, recipient = addressees.find_sender_and_recipient(fleet, self._environ, address)
         self._check_project(sender)
         self._check_project(recipient)
         recipients_rights = self._read_rights(recipient)
         if not (recipients_rights and recipients_rights.is_guarded):
             raise RefusedError(f"@{address} is not known to have a sandbox or to ask for permissions")
         own_rights = self._read_rights(sender, self._conversation)
-        if own_rights is None or own_rights.may_only_read:
-            raise RefusedError("its sender is not known to be allowed to change files")
+        if own_rights is None:
+            raise RefusedError("your own permission mode is not known")
+        if own_rights.may_only_read:
+            raise RefusedError(_MAY_ONLY_READ)
+        denied_files.check_message(self._home, self._environ, sender, recipient, text)
         if self._is_exchange_idle(fleet, sender, recipient):
-            raise RefusedError(f"the exchange with @{address} has gone on without any work")
+            raise RefusedError(f"your exchange with @{address} has gone on without any work")
 
     def _check_project(self, agent: AgentView) -> None:
         # Its registry entry is only what it has said itself, and a shell's terminal can hold an agent of any project.
@@ -97,7 +75,7 @@ class ProjectLimits:
         if agent.planned_task:
             folders = {agent.planned_task.project}
         if not agent.is_local or set(map(find_repository, folders)) != {find_repository(self._root)}:
-            raise RefusedError("that agent is not in its project on this machine")
+            raise RefusedError("that agent is not in your project on this machine")
 
     def _read_rights(self, agent: AgentView, conversation: str = "") -> AgentRights | None:
         row = agent.row
@@ -115,17 +93,8 @@ class ProjectLimits:
 
     def _is_exchange_idle(self, fleet: Fleet, sender: AgentView, recipient: AgentView) -> bool:
         pair = tuple(sorted((sender.address, recipient.address)))
-        if pair not in _get_idle_exchanges(fleet):
+        if pair not in (fleet.idle_exchanges or ()):
             return False
         # Either may have changed a file since their last message.
         update_engine(self._home, self._environ, [sender.work_folder, recipient.work_folder])
-        return pair in _get_idle_exchanges(self._read_fleet())
-
-    def _read_fleet(self) -> Fleet:
-        return read_fleet(self._home, self._environ, addressees.read_address_book(self._home), is_brief=True)
-
-
-def _get_idle_exchanges(fleet: Fleet) -> tuple[tuple[str, ...], ...]:
-    if fleet.idle_exchanges is None:
-        raise RefusedError("no background service of this release counts the messages")
-    return fleet.idle_exchanges
+        return pair in (addressees.wait_for_fleet(self._home, self._environ).idle_exchanges or ())

@@ -1,37 +1,29 @@
-"""What a planned task may do without a question: list, set its status, and write to the user and to its own list."""
+"""What a planned task may do without a question: list, and write to the user and to the tasks of its own list."""
 
 from __future__ import annotations
 
-from sot_tui.agents.talk.message_commands import NOT_FOR_TASKS
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.queries import agent_names
-from sot_tui.hooks.approval import addressees
+from sot_tui.hooks.approval import addressees, denied_files
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sot_tui.agents.talk.message_commands import MessageCommand
+    from sot_tui.agents.talk.tool_calls import ToolCall
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.planned.siblings import TaskInList
 
 
-def check_command(home: CommHome, environ: Mapping[str, str], task: TaskInList, command: MessageCommand) -> None:
-    """Raises SotError unless the task may run the command."""
-    if not command.is_for_tasks:
-        raise RefusedError(NOT_FOR_TASKS)
-    is_message = bool(command.recipient or command.question_id)
-    if is_message and not _stays_in_list(home, environ, task, command):
-        raise RefusedError(
-            "a task may write only to @operator and to the tasks of its list, which `sot-tui list` names"
-        )
-
-
-def _stays_in_list(home: CommHome, environ: Mapping[str, str], task: TaskInList, command: MessageCommand) -> bool:
-    snapshot = addressees.read_address_book(home)
-    try:
-        written_to = addressees.find_agents_written_to(home, environ, snapshot, command)
-    except agent_names.TaskNotStartedError as error:  # the command will fail and say so, which needs no approval
-        return error.task.is_in_list_of(task.own.task)
-    rows = (sibling.row for sibling in task.siblings if sibling.row)
-    return written_to <= {address for row in rows for address in addressees.list_addresses_in_terminal(snapshot, row)}
+def check_call(home: CommHome, environ: Mapping[str, str], task: TaskInList, call: ToolCall) -> None:
+    """Raises SotError unless the task may make the call."""
+    if call.verb == "list":
+        return
+    if not call.is_message:
+        raise RefusedError("a planned task may only poll, list, send, ask and answer")
+    sibling_rows = {sibling.row for sibling in task.siblings}
+    fleet = addressees.wait_for_fleet(home, environ)
+    for address in addressees.find_addresses_written_to(home, environ, call):
+        sender, recipient = addressees.find_sender_and_recipient(fleet, environ, address)
+        if not (recipient.row and recipient.row.id in sibling_rows):
+            raise RefusedError("a planned task may write only to @operator and to the tasks of its list")
+        denied_files.check_message(home, environ, sender, recipient, call.whole_text)
