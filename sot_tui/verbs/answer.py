@@ -73,7 +73,7 @@ def main(argv: list[str], on: RemoteMachine | None = None) -> int:
     if question:
         reply = question.parse_answer(words) if words else questions.QuestionReply(questions.ANSWER, text)
         sent = replying.send_reply_to_mail_question(home, os.environ, caller.project.repo, question, reply)
-        print_result(sanitize_line(sent._replace(subject=f"who asked: {sent.subject}").message))
+        print_result(sanitize_line(f"sent {sent.choice} to {sent.recipient}"))
         registry.update_last_seen(home, caller.name)
         return ExitCode.OK
     start_service_for_person(home)

@@ -84,7 +84,8 @@ def test_proposal_runs_nothing_until_the_user_agrees_and_its_outcome_survives_a_
     night.machine.stop()
     night.machine.start()
     message = proposer.wait_for_only_message()
-    assert "- shop/touch-good passed its check\n- shop/touch-broken failed its check" in message
+    assert "- shop/touch-good passed its check. It answered:\n  > All done.\n" in message
+    assert "- shop/touch-broken failed its check" in message
     assert "All done." in proposer.run("sot-tui show shop/touch-good")
 
 

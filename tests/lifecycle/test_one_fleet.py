@@ -84,8 +84,8 @@ def test_task_is_unknown_to_a_command_that_cannot_reach_the_engine(night, monkey
         night.machine.daemon.send_signal(signal.SIGCONT)
     assert (task["phase"], task["phase_reason"]) == (None, "unknown, since no background service answers")
     fellow = listing.partition("the other tasks of your list:\n")[2]
-    assert fellow.split()[0] == f"@{other['handle']}"
-    assert "    task: unknown, since no background service answers\n" in fellow
+    assert fellow.split()[0] == f"@{other['handle']}:"
+    assert "; task: unknown, since no background service answers\n" in fellow
     assert "not started" not in listing
 
 

@@ -93,7 +93,7 @@ def test_text_from_the_engine_cannot_overwrite_a_line(run, engine, monkeypatch):
     monkeypatch.setattr(replying, "send_reply_to_mail_question", lambda *_: sent)
     harmless = out.splitlines()[0]
     assert run("despawn", "shop/tax")[1] == f"{harmless}\n"
-    assert run("answer", "n1", "1")[1] == f"sent 1 to @peer (who asked: {harmless})\n"
+    assert run("answer", "n1", "1")[1] == "sent 1 to @peer\n"
 
 
 def test_task_from_the_agents_own_session_is_sent_by_the_user(run, engine, capfd):

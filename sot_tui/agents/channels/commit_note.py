@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 FLAG = "committed"
 """The session's flag that makes the hook of its next prompt add the note."""
 TEXT = (
-    "From sot-tui: work from this folder has been committed or merged. What you remember as uncommitted may no longer "
-    "be, so read `git status` before you rely on that. This needs no reply."
+    "From sot-tui: work from this folder has been committed or merged, so any earlier `git status` is out of date. "
+    "This needs no reply."
 )
 """It names no branch or commit, because it ranks as a system message and their names are untrusted."""
 

@@ -82,7 +82,8 @@ class Cause(Enum):
     # to review
     PASSED = "passed its check"
     NO_CHANGES = "changed nothing"
-    NO_CHECK = "has no check"
+    NO_CHECK = "has not been tested"
+    """The project has no check, its check runs no tests, or the check was not run on this agent's work."""
     NOT_CHECKED = "could not be checked"
 
     ACCEPTED = "was accepted"

@@ -1,12 +1,14 @@
 """Decides when a proposed list has come to rest, and words the one message that its agent gets. No I/O.
 
-The message comes from sot-tui itself. So it has only names and our own words, and quotes no agent.
+The message comes from sot-tui itself, so a task's answer is marked as a quotation, and stays on one line.
 """
 
 from __future__ import annotations
 
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.base.text import sanitize_line
 from sot_tui.fleet import labels
+from sot_tui.fleet.checks.turn_end import get_turn_end
 from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.lifecycle.status import can_move, decide_agent_phase
 from sot_tui.fleet.roster import get_roster
@@ -30,7 +32,7 @@ def describe_outcome(fleet: Fleet, proposal: Proposal, now: float) -> str | None
     if not all(_is_at_rest(fleet, agents[task.id], now) for task in proposal.tasks if task.id in agents):
         return None
     outcomes = (f"- {_describe_task(fleet, task, agents.get(task.id), now)}" for task in proposal.tasks)
-    advice = "A passed check does not mean finished, so read each: sot-tui show NAME. Your user accepts and merges."
+    advice = "Tell your user, who accepts and merges the work."
     return "\n".join(("The tasks that you proposed have all stopped.", *outcomes, advice))
 
 
@@ -46,4 +48,11 @@ def _is_at_rest(fleet: Fleet, agent: AgentView, now: float) -> bool:
 def _describe_task(fleet: Fleet, task: ProposedTask, agent: AgentView | None, now: float) -> str:
     if agent is None:
         return f"{task.name} is no longer listed: it has been merged, cancelled or removed"
-    return f"{labels.display_name(fleet, agent)} {decide_agent_phase(fleet, agent, now).cause.value}"
+    name = labels.display_name(fleet, agent)
+    outcome = f"{name} {decide_agent_phase(fleet, agent, now).cause.value}"
+    answer = sanitize_line(get_turn_end(agent, now).answer)
+    if not answer:
+        return outcome
+    if answer.endswith("…"):
+        return f"{outcome}. Its answer begins like this, and `sot-tui show {name}` has the rest:\n  > {answer}"
+    return f"{outcome}. It answered:\n  > {answer}"

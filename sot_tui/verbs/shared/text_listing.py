@@ -7,6 +7,10 @@ Scripts rely on the first two lines of a registered agent's entry, which are tho
         [idle] · just now
         docs · Explain refunds  (Codex)
 
+A model gets one line for each agent, which needs no legend:
+
+    @docs: Codex in /src/docs; [idle] · just now; title: Explain refunds  <- me
+
 A sandbox hides the engine and the other processes. A state is then marked as a last report, or as unknown.
 """
 
@@ -44,19 +48,12 @@ if TYPE_CHECKING:
 
 _TERMINAL_HEADING = "Agents by address, machine and project (live: seen recently; stale: not):"
 _ADDRESS_ADVICE = "Ask the agent to run that. For Claude Code, run sot-tui setup and restart it."
-_LEGEND = (
-    "An entry gives address, machine, project, `live` if it takes mail, and [topics]; then [state]; then title and "
-    "(program) if known."
-)
-_USER_FOR_MODEL = "    [user] the person you work for"
-"""A model would take the released `[you]` for itself."""
 _USERS_MOVE = " (it waits for your user, not for you)"
-"""Follows the phase for a model. The phase itself keeps its words, since scripts search for them."""
 _UNKNOWN_STATE = f"    [{State.SILENT.value}] its state is unknown from here"
 
 
 class TextListing:
-    """The entries of one listing. `is_for_model` adds what a model needs, and a script would not expect."""
+    """The entries of one listing. `is_for_model` chooses the form for a model over that for a script."""
 
     def __init__(
         self, home: CommHome, fleet: Fleet, snapshot: Registry, caller: SessionIdentity, *, is_for_model: bool
@@ -87,7 +84,7 @@ class TextListing:
         siblings = self._list_sibling_tasks()
         sibling_agents = [agent for agent in map(self.find_agent_of_task, siblings) if agent]
         sibling_ids = {sibling.task.id for sibling in siblings}
-        lines = [_TERMINAL_HEADING if self._is_terminal else f"sot-comm agents  ({self._home.registry_path}):"]
+        lines = [self._format_title()]
         for agent in self._registered:
             if agent not in sibling_agents:
                 lines += self.format_agent(agent)
@@ -108,20 +105,19 @@ class TextListing:
         if planned:
             lines.append("planned:")
             lines += map(self._format_planned_task, planned)
-        if self._is_for_model:
-            lines.append(_LEGEND)
         return "\n".join(map(sanitize_line_for_stdout, lines)) + "\n\n"
 
     def format_agent(self, agent: AgentView) -> list[str]:
         label = self._build_label(agent)
+        if self._is_for_model:
+            return [self._format_for_model(agent, label)]
         heading = self._format_heading(agent, label)
         lines = [f"{heading}  <- me" if agent is self._me else heading, self._format_state(agent)]
         if label.title or label.place or label.agent:
             location = f"  ({label.kind_and_location})" if label.kind_and_location else ""
             lines.append(sanitize_line(f"    {label.name_and_title}{location}"))
-        if self._is_for_model and agent.is_local and agent.work_folder and not agent.is_user:
-            lines.append(sanitize_line(f"    folder: {agent.work_folder}"))
-        lines += _format_phase(self._fleet, agent, self._now, is_for_model=self._is_for_model)
+        if phase := _describe_phase(self._fleet, agent, self._now):
+            lines.append(f"    task: {phase}")
         if self._is_terminal and agent.is_registered and (stall := find_stalled_mail(self._fleet, agent, self._now)):
             lines.append(f"    a message waits: {stall.reason}")
         return lines
@@ -191,14 +187,40 @@ class TextListing:
 
     # -- The lines -----------------------------------------------------------------------------------------------------
 
+    def _format_title(self) -> str:
+        if self._is_for_model:
+            return "Agents:"
+        return _TERMINAL_HEADING if self._is_terminal else f"sot-comm agents  ({self._home.registry_path}):"
+
+    def _format_for_model(self, agent: AgentView, label: labels.AgentLabel) -> str:
+        name = f"@{agent.address}" if agent.is_registered else label.name
+        if agent.is_user:
+            return f"{name}: your user"
+        kind = label.kind or "an agent"
+        folder = agent.work_folder or agent.root or "an unknown folder"
+        place = f"in {folder}" if agent.is_local else f"in {folder} on {label.machine}"
+        facts = [f"{kind} {place}", self._format_state(agent).strip()]
+        if agent.is_registered and not self._is_live(agent):
+            facts.append("offline, so it takes no messages")
+        if label.title:
+            facts.append(f"title: {_drop_cut_word(label.title)}")
+        if phase := _describe_phase(self._fleet, agent, self._now, is_for_model=True):
+            facts.append(f"task: {phase}")
+        line = sanitize_line(f"{name}: {'; '.join(facts)}")
+        return f"{line}  <- me" if agent is self._me else line
+
     def _format_heading(self, agent: AgentView, label: labels.AgentLabel) -> str:
         if not agent.is_registered:
             return f"  {sanitize_line(label.name):<19} {sanitize_line(agent.root)}"
         entry = self._snapshot.entry(agent.address) or {}
+        liveness = "live" if self._is_live(agent) else _format_staleness(entry, self._now)
+        heading = _format_registry_entry(agent.address, entry, liveness)
+        return heading.removesuffix("[]").rstrip() if self._is_terminal else heading  # an empty list of topics
+
+    def _is_live(self, agent: AgentView) -> bool:
         # A heartbeat outlasts its agent by up to ten minutes.
         has_ended = agent.status(self._now).reported is State.ENDED and not self._is_terminal_hidden(agent)
-        heading = _format_registry_entry(agent.address, entry, self._now, has_ended=has_ended)
-        return heading.removesuffix("[]").rstrip() if self._is_terminal else heading  # an empty list of topics
+        return registry.is_entry_recently_seen(self._snapshot.entry(agent.address) or {}, self._now) and not has_ended
 
     def _is_terminal_hidden(self, agent: AgentView) -> bool:
         """Return whether an agent runs in one of our terminals, of which the fleet knows nothing."""
@@ -208,7 +230,7 @@ class TextListing:
     def _format_state(self, agent: AgentView) -> str:
         """An agent that has stopped reporting shows its last known state. Its heading marks it "stale"."""
         if agent.is_user:
-            return _USER_FOR_MODEL if self._is_for_model else f"    [{State.YOU.value}]"
+            return f"    [{State.YOU.value}]"
         status = agent.status(self._now)
         if status.reported is State.SILENT and not agent.is_local:
             return "    [idle]"  # the default without evidence, and what other clients print
@@ -235,31 +257,36 @@ def _find_own_conversation(agents: list[AgentView]) -> AgentView | None:
     return None
 
 
-def _format_phase(fleet: Fleet, agent: AgentView, now: float, *, is_for_model: bool) -> list[str]:
-    """Return the line with the phase of an agent's task; no line if it has no task.
+def _drop_cut_word(title: str) -> str:
+    whole_words, space, _ = title.rpartition(" ")
+    return f"{whole_words} …" if space and title.endswith("…") else title
+
+
+def _describe_phase(fleet: Fleet, agent: AgentView, now: float, *, is_for_model: bool = False) -> str:
+    """Return the phase of an agent's task; "" if it has no task.
 
     The state alone would mislead: an agent is `done` also when its work has failed the check. Scripts search the
-    listing for addresses and states, so this line quotes nothing from an agent or a check.
+    listing for addresses and states, so this quotes nothing from an agent or a check.
     """
     if not fleet.has_task_records:
-        return []
+        return ""
     from sot_tui.fleet.lifecycle.phases import UNKNOWN_PHASE, Cause, Phase  # noqa: PLC0415  (slow to import)
     from sot_tui.fleet.lifecycle.status import get_task_status, is_phase_unknown  # noqa: PLC0415  (as above)
 
     task = get_task_status(fleet, agent, now)
     if task is None:
-        return [f"    task: {UNKNOWN_PHASE}"] if is_phase_unknown(fleet, agent) else []
+        return UNKNOWN_PHASE if is_phase_unknown(fleet, agent) else ""
+    if is_for_model and not agent.task:  # the phase is that of its folder's work, which may be another agent's
+        return ""
     is_obvious = task.cause in {Cause.TURN, Cause.CHECK, Cause.ACCEPTED, Cause.REJECTED}
     reason = "" if is_obvious else f", because it {task.cause.value}"
     remark = _USERS_MOVE if is_for_model and task.phase in {Phase.TO_REVIEW, Phase.NEEDS_YOU} else ""
-    return [f"    task: {task.phase.label}{reason}{remark}"]
+    return f"{task.phase.label}{reason}{remark}"
 
 
-def _format_registry_entry(handle: str, entry: dict[str, Any], now: float, *, has_ended: bool) -> str:
+def _format_registry_entry(handle: str, entry: dict[str, Any], liveness: str) -> str:
     expertise = entry.get("expertise")
     topics = "/".join(str(item) for item in expertise) if isinstance(expertise, list) else ""
-    is_live = registry.is_entry_recently_seen(entry, now) and not has_ended
-    liveness = "live" if is_live else _format_staleness(entry, now)
     return f"  @{handle:<18} {get_str(entry, 'host'):<12} {get_str(entry, 'repo'):<14} {liveness:<12} [{topics}]"
 
 

@@ -79,7 +79,7 @@ class FollowerMove:
 
         moved = self._apply(old)
         if not moved.tree:
-            boundary = dry_run.commit_tree(self._top, self._onto, *dict.fromkeys((self._onto, *self._borrowed)))
+            boundary = dry_run.find_boundary(self._top, self._onto, checkout.head, self._borrowed)
             return MoveConflict(moved.conflicts, self._onto, boundary)
 
         head = self._copy_commits()

@@ -102,7 +102,7 @@ def build_move_prompt(branch: str, onto: str, boundary: str, files: Sequence[str
         f"Your branch {branch} builds on work that I have rejected. Without that work, your own change does not "
         f"apply to:\n{_format_file_list(files)}\n\n"
         f"Please commit your work, run `{format_rebase_command(onto, boundary)}`, resolve the conflicts, and finish "
-        f"the rebase. {onto} is your new base, without the rejected work. {_describe_boundary(boundary)} "
+        f"the rebase. {_describe_boundary(boundary)} {onto} is your new base, without the rejected work. "
         "Keep your own change working, and do not bring the rejected work back. "
         "If your task makes no sense without it, say so instead."
     )
@@ -112,8 +112,9 @@ def build_rebase_prompt(branch: str, base: str, onto: str, boundary: str, files:
     """Return the prompt for a task that is to follow `base`, whose work is `onto`, and conflicts with that."""
     request = (
         f"It is to land on top of that work. Please commit your work, run `{format_rebase_command(onto, boundary)}`, "
-        f"resolve the conflicts so that both changes keep working, and finish the rebase. {onto} holds the work of "
-        f"{base}. {_describe_boundary(boundary)} Do not change {base} itself."
+        f"resolve the conflicts so that both changes keep working, and finish the rebase. "
+        f"{_describe_boundary(boundary)} {onto} holds the work of {base}; before you begin, "
+        f"`git diff HEAD...{onto}` shows what that changed. Do not change {base} itself."
     )
     if any(map(is_changelog, files)):
         request += _CHANGELOG_REQUEST
@@ -121,7 +122,7 @@ def build_rebase_prompt(branch: str, base: str, onto: str, boundary: str, files:
 
 
 def _describe_boundary(boundary: str) -> str:
-    return f"{boundary} marks where your own commits begin, so that only they are moved."
+    return f"That moves only your own commits, which `git log {boundary}..HEAD` lists."
 
 
 def build_go_on_prompt(titles: Sequence[str], first_step: str | None) -> str:

@@ -72,10 +72,20 @@ def test_agent_without_a_title_is_listed_with_its_program_and_is_not_live_once_i
     assert (heading.split()[3], state.split()[0]) == ("stale", "[ended]")
 
 
+def test_model_gets_one_line_for_each_agent(machine):
+    row = start_joined(machine, "gemini")
+    _, line = run_list(machine, CLAUDECODE="1").strip().splitlines()
+    assert line.startswith(f"@Api-box: Gemini CLI in {machine.project}; [")
+    assert "offline" not in line
+    do(row, "exit")
+    row.wait_for_state("ended")
+    assert "; offline, so it takes no messages" in run_list(machine, CLAUDECODE="1")
+
+
 def test_model_is_told_which_entry_is_its_user_while_scripts_get_the_released_word(machine):
     machine.start()
     until(lambda: machine.ask("tui.person", join=True).get("live"))
-    assert "    [user] the person you work for\n" in run_list(machine, CLAUDECODE="1")
+    assert run_list(machine, CLAUDECODE="1").endswith(": your user\n\n")
     assert "    [you]\n" in run_list(machine)
     assert run_list(machine, CLAUDECODE="1", SOT_TUI_SCRIPT="1") == run_list(machine)
 
@@ -83,9 +93,8 @@ def test_model_is_told_which_entry_is_its_user_while_scripts_get_the_released_wo
 @pytest.mark.needs("bwrap")
 def test_list_in_a_sandbox_names_the_program_and_the_caller_and_claims_no_state(machine, list_in_sandbox):
     row = start_joined(machine, "gemini")
-    heading, *rest = list_in_sandbox(SOT_WORKSPACE_ID=row.id).splitlines()[1:4]
-    assert heading.endswith("<- me")
-    assert rest == ["    [no signal] its state is unknown from here", "    Api  (Gemini CLI)"]
+    line = list_in_sandbox(SOT_WORKSPACE_ID=row.id).splitlines()[1]
+    assert line == f"@Api-box: Gemini CLI in {machine.project}; [no signal] its state is unknown from here  <- me"
     assert "<- me" not in run_list(machine, SOT_WORKSPACE_ID=row.id), "outside a sandbox, the terminal must be proved"
 
 

@@ -48,6 +48,7 @@ def test_ask_prints_only_the_id_and_tells_an_agent_that_the_answer_wakes_it(pair
     asked = pair[0].run("ask", "@b", "which branch?")
     assert re.fullmatch(rf"{questions.ID_PATTERN}\n", asked.stdout)
     assert ("wakes you" in asked.stderr) is is_told
+    assert asked.stdout.strip() not in asked.stderr
 
 
 @pytest.mark.usefixtures("pair")

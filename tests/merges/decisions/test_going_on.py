@@ -45,6 +45,7 @@ def resolve_as_asked(project, name, prompt):
     project.git("add", "--all", at=folder)
     subprocess.run(["git", "commit", "-qm", "Add the rate"], cwd=folder, check=False, capture_output=True)
     command = re.search(r"`(git rebase [^`]+)`", prompt)[1]
+    project.git("merge-base", "--is-ancestor", command.split()[-1], "HEAD", at=folder)  # a commit that it knows
     assert subprocess.run(command.split(), cwd=folder, check=False, capture_output=True).returncode
     project.write(folder, {"rates": "a\nb\n"})
     project.git("add", "rates", at=folder)

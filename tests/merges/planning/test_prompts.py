@@ -40,7 +40,8 @@ def test_request_to_rebase_says_what_each_commit_is():
     chained = prompts.build_rebase_prompt("wt/b", "wt/a", "aaa111", "bbb222", ["a"])
     assert "aaa111 is your new base" in moved
     assert "aaa111 holds the work of wt/a" in chained
-    assert all("bbb222 marks where your own commits begin" in prompt for prompt in (moved, chained))
+    assert "`git diff HEAD...aaa111` shows what that changed" in chained
+    assert all("your own commits, which `git log bbb222..HEAD` lists" in prompt for prompt in (moved, chained))
 
 
 def test_users_own_prompt_about_the_branch_is_shown():
