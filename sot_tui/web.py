@@ -88,7 +88,7 @@ async def _serve_dashboard(port: int, *, writes: bool) -> int:
     app = web.Application(middlewares=[auth.create_middleware()])
     app.on_response_prepare.append(auth.add_security_headers)
     app.add_subapp(
-        auth.path, create_page_app(f"{shlex.quote(sys.executable)} -m sot_tui{'' if writes else ' --readonly'}")
+        auth.path, create_page_app(f"{shlex.quote(sys.executable)} -P -m sot_tui{'' if writes else ' --readonly'}")
     )
     runner = web.AppRunner(app, access_log=None, shutdown_timeout=_SHUTDOWN_SECS)  # a log would hold the token
     await runner.setup()

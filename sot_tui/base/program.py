@@ -20,6 +20,13 @@ BIN_VARIABLE = "SOT_TUI_BIN"
 """The environment variable that overrides which executable the scripts in the comm home's `bin/` run."""
 NO_PROGRAMS_VARIABLE = "SOT_TUI_NO_PROGRAMS"
 """The environment variable that forbids a verb to start other programs."""
+PYTHON_VARIABLES = ("PYTHONPATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX")
+"""They name folders from which Python loads code, some of it before our first line runs."""
+CLEAR_PYTHON_VARIABLES = "export " + " ".join(f"{name}=" for name in PYTHON_VARIABLES)
+"""The shell command that precedes sot-tui wherever it runs unasked, and so outside an agent's sandbox.
+
+The installer writes the executable's first line, so we cannot give Python the option `-E` there.
+"""
 USER_BIN_FOLDER = ".local/bin"
 """The folder for the user's own commands, relative to HOME."""
 INSTALL_ADVICE = "install sot-tui in an environment of its own with `pipx install` or `uv tool install`"

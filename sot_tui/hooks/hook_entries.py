@@ -17,7 +17,7 @@ from sot_tui.agents.catalog import DEFAULT, WITH_HOOKS
 from sot_tui.agents.definition import HOOK, NOTIFY, HookSpec
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import NAME
+from sot_tui.base.program import CLEAR_PYTHON_VARIABLES, NAME
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 _NOTIFY_SUFFIX = " --notify"
 """The suffix of a hook command that replaces the plain one and also sends a push if the turn really ends."""
 
+_PREFIX = f"{CLEAR_PYTHON_VARIABLES}; "
 _GUARD_SEPARATOR = " || exit 0; exec "
 _WAKE_FIELDS = {"asyncRewake": True, "rewakeMessage": "A notice from sot-comm:", "rewakeSummary": "New mail"}
 
@@ -122,14 +123,25 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 
 
 def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
-    """Return the required entries that are absent from the settings or differ from what an install would write."""
+    """Return the required entries that are absent from the settings or differ from what an install would write.
+
+    An entry that only fails to clear Python's variables still works, so it is not missing.
+    """
     required = required_hook_entries(settings, agent, notify=notify)
-    present = _list_hook_handlers(settings)
+    present = [
+        (event, matcher, {**handler, "command": _PREFIX + handler["command"].removeprefix(_PREFIX)})
+        for event, matcher, handler in _list_hook_handlers(settings)
+    ]
     return [
         entry
         for entry in dict.fromkeys(required)
         if (entry.event, entry.matcher, _build_hook_handler(entry, agent, program)) not in present
     ]
+
+
+def has_hooks_that_load_project_code(settings: Settings) -> bool:
+    """Return whether a hook of ours keeps Python's variables, as all did up to release 0.8."""
+    return any(not handler["command"].startswith(_PREFIX) for _, _, handler in _list_hook_handlers(settings))
 
 
 def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
@@ -174,7 +186,7 @@ def build_hook_command(entry: HookSpec, program: str) -> str:
 
     The command prints nothing if sot-tui's executable is missing.
     """
-    return f"test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
+    return f"{_PREFIX}test -x {program}{_GUARD_SEPARATOR}{program} {entry.verb} {entry.words}"
 
 
 def has_push_notification_hook(settings: Settings, event: str) -> bool:
@@ -271,6 +283,7 @@ def _parse_handler_subcommand(handler: Any) -> str:
     command = handler.get("command") if isinstance(handler, dict) and handler.get("type") == "command" else None
     if not isinstance(command, str):
         return ""
+    command = command.removeprefix(_PREFIX)
     # Skip the `test -x PROGRAM` guard that `build_hook_command` writes, if it tests the program that is then run.
     guard, _, guarded = command.partition(_GUARD_SEPARATOR)
     if guard.startswith("test -x ") and guarded.startswith(guard.removeprefix("test -x ") + " "):

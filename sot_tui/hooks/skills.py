@@ -51,14 +51,15 @@ def render_skill_file(name: str) -> bytes:
     """Return the contents to install for a skill, or for a template in `agents/files`.
 
     The result includes a hash of itself, which shows later whether the user has edited the file. In a template, `PATHS`
-    is replaced by a list of sot-tui's paths. A JSON template cannot hold the hash in a comment, so its `SEAL` is
-    replaced by the hash, and its `PROGRAM` by sot-tui's path.
+    is replaced by a list of sot-tui's paths, and `CLEAR_PYTHON_VARIABLES` by that shell command. A JSON template cannot
+    hold the hash in a comment, so its `SEAL` is replaced by the hash, and its `PROGRAM` by sot-tui's path.
     """
     from sot_tui.hooks.package_files import CONTENTS  # noqa: PLC0415  (most hooks do not need these files)
 
     source = CONTENTS[os.path.basename(name)]
     if name in SKILLS:
         return _append_content_hash(source)
+    source = source.replace(b"CLEAR_PYTHON_VARIABLES", program.CLEAR_PYTHON_VARIABLES.encode())
     executable = program.stable_executable_path(os.environ)
     if name.endswith(".json"):
         quoted = os.fsencode(json.dumps(program.shell_quote(executable), ensure_ascii=False)[1:-1])

@@ -19,6 +19,7 @@ from sot_tui.base.disk import FOLDER_MODE, read_first_bytes
 from sot_tui.base.errors import RefusedError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.paths import make_folder
+from sot_tui.base.program import CLEAR_PYTHON_VARIABLES
 from sot_tui.comm.home import ensure_comm_home
 
 if TYPE_CHECKING:
@@ -45,6 +46,8 @@ SCRIPTS = {
     "comm-worktree-sync.sh": "worktree-sync",
 }
 """Maps each script name of the shell client to the sot-tui verb that implements it."""
+_KEEP_ENVIRONMENT = ("comm-spawn.sh", "comm-despawn.sh", "comm-probe.sh", "comm-worktree-")
+"""These scripts start an agent or the project's own commands, which need the caller's PYTHONPATH."""
 
 STEWARD = "steward"
 """The notifier's name in existing hooks and service units. Its script is written only on request."""
@@ -127,6 +130,8 @@ def subcommand_for_script(program: str) -> str:
 
 def render_script(name: str) -> bytes:
     body = _STEWARD_DISPATCH if name == STEWARD else _RUN_VERB.format(verb=SCRIPTS[name])
+    if not name.startswith(_KEEP_ENVIRONMENT):
+        body = f"{CLEAR_PYTHON_VARIABLES}\n{body}"
     return _SCRIPT_HEADER + (_STUB.format(name=name) + body).encode()
 
 

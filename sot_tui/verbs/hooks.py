@@ -278,7 +278,7 @@ def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage:
     if _warn_if_hooks_disabled(home, target) or missing or absent:
         return ExitCode.FAILED
     if not hook_entries.are_required_hooks_installed(current, agent, program, notify=notify):
-        print_result("  it also has hooks from another sot-tui version or path; sot-tui hooks install removes them")
+        print_result("  it has hooks from another sot-tui version or path; sot-tui hooks install replaces them")
         return ExitCode.FAILED
     return ExitCode.OK
 
@@ -329,9 +329,11 @@ def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: b
     is_older = hook_entries.has_old_format_hooks(
         before.settings, agent, get_own_command_name_or_path(os.environ), notify=notify
     )
-    is_complete = hook_entries.are_required_hooks_installed(
-        before.settings, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
-    )
+    program = hook_settings.get_shell_quoted_executable_path(os.environ)
+    if hook_entries.has_hooks_that_load_project_code(before.settings):
+        is_complete = not hook_entries.find_missing_hook_entries(before.settings, agent, program, notify=notify)
+    else:
+        is_complete = hook_entries.are_required_hooks_installed(before.settings, agent, program, notify=notify)
     return ExitCode.OK if (is_older or is_complete) and not usage else ExitCode.FAILED
 
 

@@ -158,7 +158,7 @@ def test_command_leaves_a_daemon_of_another_home_or_socket_alone(machine, instal
 
 def test_old_daemon_keeps_running_if_the_new_one_cannot_load(machine, install):
     start(machine, install(1))
-    broken = machine.write("broken/pyte.py", "raise ImportError('broken')").parent
+    broken = machine.write("broken/sitecustomize.py", "import sys; sys.modules['pyte'] = None").parent
     result = run("list", PYTHONPATH=str(broken))
     assert (result.returncode, "not upgraded" in result.stderr, "sotd.log" in result.stderr) == (0, True, True)
     assert engine().pid == str(machine.daemon.pid)

@@ -57,7 +57,7 @@ def test_confirmed_setup_does_every_step_and_removal_restores_every_byte(box):
         folder = Path.home() / account / PLUGIN
         assert json.loads((folder / ".claude-plugin/plugin.json").read_text())["name"] == "sot-tui"
         assert json.loads((folder / "hooks/hooks.json").read_text())["modules"] == ["./bridge.ts"]
-        assert COMMAND in (folder / "hooks/bridge.ts").read_text()
+        assert COMMAND in (folder / "hooks/tool_hooks.ts").read_text()
     assert (Path.home() / ".codex/rules/sot-tui.rules").exists()
     assert [one["level"] for one in findings(box, "scripts") + findings(box, "plugin")] == ["ok"] * 3
     assert box.run("setup")[:2] == (0, b"Your other terminals are already set up.\n")

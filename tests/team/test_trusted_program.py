@@ -39,6 +39,7 @@ def installed(monkeypatch):
         ({"PATH": "/own", "PYTHONPATH": "/opt/lib"}, ["sot-tui", OWN, LAUNCHER]),
         ({"PATH": "/own", "PYTHONPATH": "/shop/src"}, [LAUNCHER]),
         ({"PATH": "/own", "PYTHONPATH": "/opt/lib:"}, [LAUNCHER]),
+        ({"PATH": "/own", "PYTHONPATH": ""}, [LAUNCHER]),
         ({"PATH": "/own", "PYTHONPYCACHEPREFIX": "/shop/.cache"}, [LAUNCHER]),
         ({"PATH": f"{LAUNCHER_FOLDER}:/own", "PYTHONPATH": "."}, ["sot-tui", LAUNCHER]),
         ({"PATH": LAUNCHER_FOLDER, "XDG_STATE_HOME": "/shop/state"}, [OWN]),

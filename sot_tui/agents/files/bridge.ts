@@ -4,9 +4,8 @@
 // the engine, because Claude Code drops a waiting prompt when the user presses Esc. A prompt is therefore accepted
 // only while the session is idle, and reported as delivered only when its turn has begun.
 
-import { calls, registerToolHooks } from "./tool_hooks.ts";
+import { calls, ownCommand, registerToolHooks } from "./tool_hooks.ts";
 
-const [program] = PATHS;
 const START_TIMEOUT_MS = 10_000;
 const ABORT_TIMEOUT_MS = 2000;
 const REMEMBERED_RESULTS = 64;
@@ -165,7 +164,7 @@ async function handle($, { type, id, text }) {
 
 async function listen($, sessionStart) {
   // The channel starts while the session does, because a first task may be waiting.
-  [{ token }] = await Promise.all([$.process.open({ argv: [program, "prompt-channel"] }), sessionStart]);
+  [{ token }] = await Promise.all([$.process.open({ argv: [...ownCommand, "prompt-channel"] }), sessionStart]);
   report($);
   let buffer = "";
   for (let piece = await $.process.read({ token }); !piece.exit; piece = await $.process.read({ token })) {

@@ -6,7 +6,7 @@ import { joinSession } from "@github/copilot-sdk/extension";
 const [program] = PATHS;
 const session = await joinSession({});
 const hook = (event, more) =>
-  spawnSync(program, ["hook", event, "--agent", "copilot"], {
+  spawnSync("/bin/sh", ["-c", 'CLEAR_PYTHON_VARIABLES; exec "$0" "$@"', program, "hook", event, "--agent", "copilot"], {
     input: JSON.stringify({ session_id: session.sessionId, ...more }),
     encoding: "utf8",
     timeout: 15000,

@@ -17,9 +17,12 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
 ISOLATED_PYTHON = (sys.executable, "-E", "-P")
-"""Starts our Python so that neither its variables nor the current folder can add code."""
+"""Starts our Python so that neither its variables nor the current folder can add code.
 
-_PYTHON_VARIABLES = ("PYTHONPATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONPLATLIBDIR", "PYTHONEXECUTABLE")
+`-I` would also hide an installation that was made with `pip install --user`.
+"""
+
+_PYTHON_VARIABLES = (*program.PYTHON_VARIABLES, "PYTHONPLATLIBDIR", "PYTHONEXECUTABLE")
 """They name folders from which Python loads code. The launcher ignores them."""
 _LOADER_VARIABLES = (
     *("LD_PRELOAD", "LD_LIBRARY_PATH", "LD_AUDIT", "DYLD_INSERT_LIBRARIES", "DYLD_LIBRARY_PATH"),
@@ -107,6 +110,8 @@ def find_variable_that_loads_code(
     """Return the first of these variables that names a writable path. An empty entry means the current folder."""
     for name in names:
         value = environ.get(name)
+        if value == "" and name in program.PYTHON_VARIABLES:  # this is a hook, and the agent's own value is unknown
+            return name
         if value and any(map(writable.holds, value.split(os.pathsep))):
             return name
     return ""
@@ -124,10 +129,6 @@ def find_on_trusted_path(name: str, environ: Mapping[str, str], writable: Writab
         if executable := program.find_on_path(name, {"PATH": folder}):
             return executable
     return ""
-
-
-def list_writable_path_entries(environ: Mapping[str, str], writable: WritableFolders) -> list[str]:
-    return [folder for folder in _split_path(environ) if writable.holds(folder)]
 
 
 def build_trusted_path(environ: Mapping[str, str], writable: WritableFolders) -> str:

@@ -46,6 +46,7 @@ class HookInstallStatus(NamedTuple):
     """How many hook entries a complete install has."""
     error: str = ""
     """Why the settings could not be read."""
+    loads_project_code: bool = False
 
 
 def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -108,6 +109,9 @@ def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
         return ok(what, f"{status.agent} is not installed: there is no {os.path.dirname(status.path)}", quiet=True)
     if status.error:
         return fault(what, status.error, f"${{EDITOR:-vi}} {quote_for_shell(status.path)}")
+    if status.loads_project_code and not status.missing:
+        fact = f"those in {status.path} are from an earlier release, and can run a project's code through PYTHONPATH"
+        return warn(what, fact, SETUP)
     if not status.missing:
         return ok(what, f"installed in {status.path}", quiet=True)
     amount = "not" if status.missing == status.total else f"only {status.total - status.missing} of {status.total}"
@@ -171,7 +175,9 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
         status = status._replace(total=len(hook_entries.required_hook_entries(current, agent, notify=notify)))
     except SotError as error:
         return status._replace(error=error.message)
-    return status._replace(missing=len(missing))
+    return status._replace(
+        missing=len(missing), loads_project_code=hook_entries.has_hooks_that_load_project_code(current)
+    )
 
 
 def check_agent_start_options(

@@ -619,7 +619,7 @@ def test_install_uses_the_link_on_the_search_path_or_else_the_path_of_the_progra
         assert len(json.loads(settings.read_text())["hooks"]["Stop"]) == 2
         return found
 
-    guarded = "test -x {0} || exit 0; exec {0} hook stop-gently"
+    guarded = "export PYTHONPATH= PYTHONHOME= PYTHONPYCACHEPREFIX=; test -x {0} || exit 0; exec {0} hook stop-gently"
     assert installed(SYSTEM_PATH) == guarded.format(QUOTED_COMMAND)
     own = str(Path(COMMAND).parent)
     other = agents.work / "bin"

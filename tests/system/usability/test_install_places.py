@@ -179,7 +179,10 @@ def test_dashboard_reports_a_library_replaced_by_another_program_in_one_sentence
     write(f"site/{library}.dist-info/METADATA")
     site = write(f"site/{name}.py").parent
     box = CliSandbox(comm_home.parent)
-    box.env["PYTHONPATH"] = str(site)
+    # The command puts the folders of PYTHONPATH last, so the library is placed as an installer's start-up file would.
+    start_up = write("start-up/sitecustomize.py")
+    start_up.write_text(f"import sys; sys.path.insert(0, {str(site)!r})")
+    box.env["PYTHONPATH"] = str(start_up.parent)
     box.env["TEXTUAL_DRIVER"] = "textual.drivers.headless_driver:HeadlessDriver"
     code, _, said = box.run(real=True)
     assert (code, said.count(b"\n")) == (1, 1)

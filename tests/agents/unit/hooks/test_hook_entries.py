@@ -13,7 +13,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.hooks import hook_entries
 
 AGENTS = tuple(WITH_HOOKS)
-GUARD = "test -x sot-tui || exit 0; exec "
+GUARD = "export PYTHONPATH= PYTHONHOME= PYTHONPYCACHEPREFIX=; test -x sot-tui || exit 0; exec "
 
 
 def hook(command: str, **more: object) -> dict[str, Any]:
