@@ -102,19 +102,25 @@ class DeniedFiles:
 
     The rules of both Claude Code and Codex count, unless `only_own` is set. A rule of the other agent's is ignored if
     it would shut out the whole project. Each agent's rules are kept as one list, highest rank first.
+    `with_sandbox` adds what Claude Code's sandbox hides from its commands, although its own tools may read that.
     """
 
-    def __init__(self, agent: AgentInProject, *, only_own: bool = False) -> None:
+    def __init__(self, agent: AgentInProject, *, only_own: bool = False, with_sandbox: bool = False) -> None:
         self._tops = tuple(dict.fromkeys((agent.folders[0], agent.originals[0])))
         self._rules: list[list[tuple[ReadRule, re.Pattern[str]]]] = []
         for key, list_rules in {claude.TABLE.key: _list_claude_rules, codex.TABLE.key: list_codex_rules}.items():
             is_own = key == agent.key
             if is_own or not only_own:
-                by_rank = sorted(set(list_rules(agent)), reverse=True)
+                sandbox_rules = _list_claude_sandbox_rules(agent) if with_sandbox and key == claude.TABLE.key else ()
+                by_rank = sorted({*list_rules(agent), *sandbox_rules}, reverse=True)
                 rules = [(rule, compile_glob(rule.pattern)) for rule in by_rank]
                 self._rules.append(
                     [(rule, pattern) for rule, pattern in rules if is_own or not self._covers_top(pattern)]
                 )
+
+    @property
+    def denies_any(self) -> bool:
+        return any(rule.denies for rules in self._rules for rule, _ in rules)
 
     def _covers_top(self, pattern: re.Pattern[str]) -> bool:
         # No file has this name, so only a pattern for everything in the folder matches it.
@@ -195,9 +201,21 @@ def list_claude_path_rules(agent: AgentInProject) -> Iterator[PathRule]:
                     yield PathRule(kind, tool, _resolve_claude_pattern(pattern, agent, source.folder))
                 elif not pattern.startswith("!"):
                     yield PathRule(kind, tool, _resolve_claude_pattern(pattern, agent, ""), spared)
-        for kind, tool, path in source.list_sandbox_paths():
-            absolute = os.path.join(escape_glob(source.folder), expand_home(path, agent.environ))
-            yield PathRule(kind, tool, _list_spellings(absolute))
+        yield from _list_sandbox_path_rules(source, agent)
+
+
+def _list_sandbox_path_rules(source: _ClaudeSource, agent: AgentInProject) -> Iterator[PathRule]:
+    for kind, tool, path in source.list_sandbox_paths():
+        absolute = os.path.join(escape_glob(source.folder), expand_home(path, agent.environ))
+        yield PathRule(kind, tool, _list_spellings(absolute))
+
+
+def _list_claude_sandbox_rules(agent: AgentInProject) -> Iterator[ReadRule]:
+    """Yield what the sandbox lets commands read. The most specific path decides."""
+    for source in _list_claude_sources(agent):
+        for rule in _list_sandbox_path_rules(source, agent):
+            if rule.tool == "Read":
+                yield from (ReadRule(len(pattern), rule.kind == "deny", pattern) for pattern in rule.globs)
 
 
 def _resolve_claude_pattern(pattern: str, agent: AgentInProject, source_folder: str) -> tuple[str, ...]:
