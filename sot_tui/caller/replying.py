@@ -58,7 +58,7 @@ def send_reply_to_mail_question(
     if not reply.text.strip() or len(reply.text) > questions.MAX_TEXT_CHARS:
         raise RefusedError(f"an answer has 1 to {questions.MAX_TEXT_CHARS:,} characters")
     final_kinds = (questions.ANSWER, reply.kind)
-    too_late = RefusedError(f"question {question.id} is already answered; nothing was sent")
+    too_late = RefusedError(f"question {question.id} is already answered or closed; nothing was sent")
     with _lock_question_state_file(home, question.to) as reply_log:
         if question.id in questions.read_replied_question_ids(home, question.to, final_kinds):
             raise too_late

@@ -18,7 +18,7 @@ from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import first_task, handle_spelling, identity, rows, self_files, start_defaults, user_check
-from sot_tui.caller.handle_owners import AddressOwnerLookup, is_inbox_non_empty
+from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.caller.rows import DaemonRequestSettings, TerminalRequestFailure
 from sot_tui.comm import names, registry
 from sot_tui.comm.registry_lock import RegistryLockTimeout
@@ -433,14 +433,6 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
     """
     if agent == catalog.SHELL.key:
         return ()
-    before = registry.read_registry(home)
-    last_owner = ""
-    if not isinstance(before, registry.RegistryReadFailed):
-        last_owner = self_files.find_last_owning_project(home, os.environ, before, plan.handle)
-    warnings: tuple[str, ...] = ()
-    was_other_projects = last_owner not in {"", plan.project.root}
-    if was_other_projects and is_inbox_non_empty(home, plan.handle):
-        warnings = (f"WARNING — @{plan.handle} was held by {last_owner}; this terminal gets the mail that was left",)
     self_files.record_owning_project(home, os.environ, plan.handle, plan.project.root)
 
     def add_entry_if_address_is_free(snapshot: Registry) -> bool:
@@ -463,5 +455,5 @@ def preregister_agent_address(home: CommHome, plan: SpawnPlan, row: str, agent: 
 
     written = registry.update_registry(home, add_entry_if_address_is_free, RegistryLockTimeout.RULED)
     if isinstance(written, registry.RegistryWriteFailed):
-        return (*warnings, written.message)
-    return warnings
+        return (written.message,)
+    return ()

@@ -76,7 +76,7 @@ class InboxMessage:
     at: str
     """The timestamp that the sender wrote."""
     read: bool
-    """Whether the reader's cursor had passed this message when the page was read."""
+    """Whether its recipient had read this message when the page was read."""
     inbox: str = ""
     """The handle whose inbox contains the message."""
     mark: str = ""
@@ -87,6 +87,8 @@ class InboxMessage:
     """Whether the user has opened the message. Only the dashboard tracks this; sessions do not see it."""
     was_woken: YesNoUnknown = YesNoUnknown.UNKNOWN
     """Whether the wake line was typed into the recipient's terminal for this message."""
+    was_skipped: bool = False
+    """Whether it will never be read, because a new agent got the address of its recipient."""
 
     @property
     def is_complete(self) -> bool:

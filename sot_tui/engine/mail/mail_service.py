@@ -31,6 +31,7 @@ from sot_tui.engine.client import (
     ReadInbox,
 )
 from sot_tui.engine.mail import operator
+from sot_tui.engine.mail.earlier_mail import mark_if_skipped
 from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
 from sot_tui.fleet import unopened_mail
 from sot_tui.fleet.reading import scan
@@ -190,9 +191,8 @@ class MailService:
         return tuple(entry.line for entry in self._store.get_unopened_messages(handle))
 
     def _parse_messages(self, handle: str, peeked: inbox_pages.InboxPage) -> tuple[InboxMessage, ...]:
-        return tuple(
-            parse_message(self._store, handle, line.number, line.line, read=line.read) for line in peeked.lines
-        )
+        messages = (parse_message(self._store, handle, line.number, line.line, read=line.read) for line in peeked.lines)
+        return tuple(mark_if_skipped(self._home, message) for message in messages)
 
     def _read_user_inbox(self, command: ReadInbox) -> MessagePage:
         """Read the user's own inbox: the new messages, preceded by already read ones."""

@@ -13,6 +13,7 @@ from sot_tui.base.text import compose
 from sot_tui.comm import frames, inbox_pages, names
 from sot_tui.comm.inbox import InboxReadFailed
 from sot_tui.engine.client import InboxMessage, MailSearchPosition, MailSearchResult, SearchMail
+from sot_tui.engine.mail.earlier_mail import mark_if_skipped
 from sot_tui.engine.mail.mail_service import parse_message
 
 if TYPE_CHECKING:
@@ -55,7 +56,8 @@ def search_next_mail_chunk(home: CommHome, store: UserMailStore, command: Search
             continue
         room = MAX_HITS_PER_INBOX - position.hits
         lines = scanned.lines[max(0, len(scanned.lines) - room) :]
-        hits += [parse_message(store, handle, line.number, line.line, read=line.read) for line in reversed(lines)]
+        messages = (parse_message(store, handle, line.number, line.line, read=line.read) for line in reversed(lines))
+        hits += (mark_if_skipped(home, message) for message in messages)
         may_have_more = scanned.start > 0 or len(lines) < len(scanned.lines)
         if len(scanned.lines) >= room and may_have_more:
             notes.append(f"@{handle}: only the newest {MAX_HITS_PER_INBOX} are shown")

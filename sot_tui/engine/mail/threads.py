@@ -27,6 +27,7 @@ from sot_tui.engine.client import (
     ThreadStart,
     ThreadSummary,
 )
+from sot_tui.engine.mail.earlier_mail import mark_if_skipped
 from sot_tui.engine.mail.mail_service import parse_message
 from sot_tui.engine.mail.search import list_inboxes
 from sot_tui.engine.mail.user_store import UserMailStore, open_user_store
@@ -132,7 +133,8 @@ class ThreadReader:
 
     def _read_message(self, line: IndexedLine, *, opened: bool = True) -> InboxMessage:
         message = self._parse_cached(line, line.inbox.generation)
-        return replace(message, read=line.number <= line.inbox.read_up_to, opened=opened)
+        message = replace(message, read=line.number <= line.inbox.read_up_to, opened=opened)
+        return mark_if_skipped(self._home, message)
 
     def _put_in_order(self, thread: ThreadId, holders: Sequence[InboxIndex], user: str) -> ThreadOrder:
         version = tuple((index.generation, index.total) for index in holders)

@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents import catalog, custom_agents
 from sot_tui.agents.definition import AgentDefinition
 from sot_tui.base import paths
-from sot_tui.base.errors import RefusedError, describe_error
+from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.caller.rows import SIDE_SHELL_HAS_NO_HANDLE
 from sot_tui.comm import names, registry
+from sot_tui.engine.mail import earlier_mail
 from sot_tui.engine.terminals import row_handles, start_checks
 from sot_tui.engine.terminals.capsule import capsule_start, side_shells
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleClient, CapsuleUnreachable
@@ -186,6 +187,8 @@ class RowManager:
                 refused = await self._remove_ended_terminal(ended)
                 if refused:
                     return refused
+            if refused := await self._settle_earlier_mail(checked):
+                return refused
             before = self._table.by_id.get(checked.id)
             managed = before or ManagedTerminal(checked)
             async with managed.lock:
@@ -205,6 +208,20 @@ class RowManager:
             if spec.replaces_ended and ended and side.beside == ended.cwd:
                 await self.change_launch_settings(side.id, beside=checked.id)
         return managed.row
+
+    async def _settle_earlier_mail(self, row: Row) -> TerminalRequestRefused | None:
+        """Keep a predecessor's mail from a new agent. A resumed conversation is no new agent."""
+        is_resumed = row.past is not None and not row.past.fork
+        if is_resumed or not row.agent_name or self.addresses.find_row_id_by_handle(row.agent_name):
+            return None
+        started_at = {self.addresses.get_mail_address(other): other.created for other in self.list_rows()}
+        try:
+            await self._blocking(
+                lambda: earlier_mail.settle_earlier_mail(self._home, self._environ, row.agent_name, started_at)
+            )
+        except SotError as error:
+            return TerminalRequestRefused("persist_failed", error.message)
+        return None
 
     async def _remove_ended_terminal(self, old: Row) -> TerminalRequestRefused | None:
         """Remove the terminal of an agent that has ended.

@@ -72,6 +72,8 @@ def describe_delivery(message: InboxMessage) -> str:
     """Describe each step, as in "Delivered, agent notified, read". Unknown steps are left out."""
     if message.kind is MessageKind.UNPARSED:
         return "In the inbox"
+    if message.was_skipped:
+        return "Delivered, never read"
     facts = ["Delivered"]
     if message.was_woken is YesNoUnknown.YES:
         facts.append("agent notified")

@@ -151,7 +151,9 @@ def _list_notes(book: AddressBook, shown: ShownMessage, cells: int) -> list[Row]
     recipient = book.look_up(message.inbox)
     name = recipient.fit(cells // 2)
     rows = []
-    if not message.read and not recipient.is_user:
+    if message.was_skipped:
+        rows += _wrap_note(show.UNREAD, "Never read: it was for an earlier agent with this address", "dim", cells)
+    elif not message.read and not recipient.is_user:
         reason = fate.explain_why_unread(book, message.inbox)
         unread = f"{name} has not read this yet"
         rows += _wrap_note(show.UNREAD, f"{unread}: {reason}" if reason else unread, "dim", cells)

@@ -234,6 +234,7 @@ async def test_sent_view_among_an_agents_conversations_is_that_agents(comm_home)
             replace(inbox_message(1, "a", "x", 1, inbox="b"), was_woken=YesNoUnknown.NO),
             "Delivered, agent not notified yet, not read yet",
         ),
+        (replace(inbox_message(1, "a", "x", 1, inbox="b"), was_skipped=True), "Delivered, never read"),
         (inbox_message(1, "", "x", 1, inbox="b", kind=MessageKind.UNPARSED), "In the inbox"),
     ],
 )

@@ -106,10 +106,10 @@ def test_remote_agent_that_uses_another_registry_is_not_listed_in_this_one(sessi
 
 
 @pytest.mark.usefixtures("daemon")
-def test_spawn_warns_and_takes_over_an_address_where_another_project_left_mail(session):
+def test_spawn_takes_over_an_address_where_another_project_left_mail(session):
     self_files.record_owning_project(session.home, os.environ, "new", "/other")
     Path(session.home.inbox_path("new")).write_text("{}\n")
-    assert "was held by /other" in " ".join(spawn(session).notes)
+    assert isinstance(spawn(session), spawning.TerminalCommandSuccess)
     assert self_files.read_owning_project(session.home, os.environ, "new") == str(session.cwd)
 
 
