@@ -74,7 +74,7 @@ def is_idle_with_mail(agent: AgentView, now: float) -> bool:
 
 
 def find_stalled_mail(fleet: Fleet, agent: AgentView, now: float) -> MailNoticeFailure | None:
-    """Return why an agent needs the user in order to learn of its mail. The engine's finding may be a moment old."""
+    """Return why an agent needs the user in order to get its mail. The engine's finding may be a moment old."""
     if agent.address not in fleet.stalled_mail or not is_idle_with_mail(agent, now):
         return None
     return fleet.stalled_mail[agent.address]

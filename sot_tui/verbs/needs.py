@@ -47,7 +47,7 @@ _KIND_LABELS = {
     "done": "finished",
     "error": "failed",
     "undelivered": "prompt not delivered",
-    "untold": "not notified of its messages",
+    "untold": "not reached by its messages",
     "feedback": "pull request",
     "mail": "messages",
     "deaf": "offline, with unread messages",

@@ -1,7 +1,8 @@
-"""Finds the idle agents that will not learn of their mail unless the user acts, and publishes the reasons.
+"""Finds the idle agents that will not read their mail unless the user acts, and publishes the reasons.
 
 An obstacle counts unless it is known to pass: a turn, a task's hold, a notice that is still to come another way, or the
-user's own writing. It has to last for `STALL_SECS`, during which one obstacle may replace another.
+user's own writing. It has to last for `STALL_SECS`, during which one obstacle may replace another. An agent that was
+notified gets that long again to start a turn, so mail that came late in its last turn is no reason.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from sot_tui.agents import abilities
 from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.sessions.session import INTERRUPTED
 from sot_tui.caller import announced_mail
-from sot_tui.engine.mail import waking
+from sot_tui.engine.mail import failed_polls, waking
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
 from sot_tui.engine.terminals.editors import has_editor_open
 from sot_tui.fleet import notice_policy
@@ -46,6 +47,8 @@ FOREIGN_TEXT = "its input box shows text that you did not type"
 NOTICE_IGNORED = "it has not taken the notice; give it a prompt"
 AFTER_INTERRUPT = "after an interrupt it takes no notice; give it a prompt"
 NO_CHANNEL = "it cannot be notified while it is idle; give it a prompt"
+LEFT_UNREAD = "it was notified and has not read it, for an unknown reason; give it a prompt"
+POLL_FAILED = "it could not read it"
 
 _PASSING = (policy.WORKING, policy.STOP_HOOK, input_box.WORKING, LOADING)
 """The beginnings of the wake's reasons that end by themselves."""
@@ -70,8 +73,10 @@ class StalledMailWatch:
         self._core = core
         self._clock = core.home.clock
         self._terminals = terminals
-        self._obstructed_since: dict[str, float] = {}
-        """Monotonic times, by address."""
+        self._obstructed_since: dict[tuple[str, bool], float] = {}
+        """Monotonic times, by address and by whether the agent was notified."""
+        self._first_stalled_at: dict[tuple[str, str], float] = {}
+        """By address and oldest unread message. A need that returns after a failed reminder is not pushed again."""
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         changed = asyncio.Event()
@@ -92,15 +97,26 @@ class StalledMailWatch:
             reason = await self._find_obstacle(agent) if notice_policy.is_idle_with_mail(agent, now) else None
             if reason is None:
                 continue
-            since = self._obstructed_since.get(agent.address, self._clock.monotonic())
-            obstructed_since[agent.address] = since
+            stage = (agent.address, reason == LEFT_UNREAD)
+            since = self._obstructed_since.get(stage, self._clock.monotonic())
+            obstructed_since[stage] = since
             lasted = self._clock.monotonic() - since
             if lasted >= await self._choose_patience(agent):
-                earlier = self._core.fleet.stalled_mail.get(agent.address)
-                stalls[agent.address] = MailNoticeFailure(reason, earlier.since if earlier else now)
+                if reason == LEFT_UNREAD:
+                    reason = await self._explain_why_left_unread(agent)
+                stalled_at = self._first_stalled_at.setdefault((agent.address, agent.mail.oldest), now)
+                stalls[agent.address] = MailNoticeFailure(reason, stalled_at)
         self._obstructed_since = obstructed_since
+        unread = {(address, mail.oldest) for address, mail in self._core.fleet.mail.items() if mail.unread}
+        self._first_stalled_at = {key: at for key, at in self._first_stalled_at.items() if key in unread}
         if stalls != self._core.fleet.stalled_mail:
             self._core.update_fleet(stalled_mail=stalls)
+
+    async def _explain_why_left_unread(self, agent: AgentView) -> str:
+        if published := self._core.fleet.stalled_mail.get(agent.address):  # it has had no turn since
+            return published.reason
+        error = await self._terminals.wake_pool.run(failed_polls.read_poll_error, self._core, agent)
+        return f"{POLL_FAILED}: {error}" if error else LEFT_UNREAD
 
     async def _choose_patience(self, agent: AgentView) -> float:
         """Return how long an obstacle may last. One to typing passes if the agent is then told directly."""
@@ -121,7 +137,7 @@ class StalledMailWatch:
         return announced_mail.count_unread_if_not_yet_notified(self._core.home, address, session.id) is not None
 
     async def _find_obstacle(self, agent: AgentView) -> str | None:
-        """Return what keeps an idle agent from being told. None if it was told, or if the obstacle is known to pass."""
+        """Return what keeps an idle agent from reading its mail, or None if the obstacle is known to pass."""
         fleet = self._core.fleet
         failure = fleet.mail_notice_failures.get(agent.address)
         if explain_why_mail_must_wait(fleet, agent, self._clock.now()) or (failure and failure.reason == NO_PLACE):
@@ -130,7 +146,7 @@ class StalledMailWatch:
             return await self._find_obstacle_to_typing(agent, failure.reason if failure else None)
         session = agent.session
         if session and not await self._terminals.wake_pool.run(self._has_unannounced_mail, agent.address, session):
-            return None
+            return LEFT_UNREAD
         if session and session.channel:
             return AFTER_INTERRUPT if session.report.kind == INTERRUPTED else NOTICE_IGNORED
         limit = abilities.explain_limit(await self._get_definition(agent)) if agent.row else None
@@ -167,7 +183,7 @@ def _judge_screen(snapshot: TerminalSnapshot, definition: AgentDefinition, reaso
     if leftovers.shows_notice(snapshot.screen, prompt.get_wake_style(definition)):
         return NOTICE_IN_BOX
     if reason is None:
-        return None
+        return LEFT_UNREAD
     if reason in prompt.DRAFT_REASONS:
         return None if _has_user_typed_last(snapshot) else FOREIGN_TEXT
     return snapshot.intake.obstacle or _PLAIN_WORDS.get(reason, reason)

@@ -46,7 +46,7 @@ class AttentionReason(Enum):
     CRASHED = "it crashed"
     INTERRUPTED = "its turn was cut off"
     UNDELIVERED = "a queued prompt could not be delivered"
-    UNTOLD = "it cannot be notified of its unread messages"
+    UNTOLD = "its unread messages do not reach it"
     HELD = "it cannot start"
     STALLED = "its work is not finished, and gets no further"
     FEEDBACK = "its pull request has failed checks or new comments"

@@ -39,7 +39,7 @@ _SIGN_OF_NEED = {
     AttentionReason.ERROR: _FAILED,
     AttentionReason.CRASHED: Sign(State.ERROR, "crashed"),
     AttentionReason.UNDELIVERED: Sign(State.ERROR, "not sent"),
-    AttentionReason.UNTOLD: Sign(State.INTERRUPTED, "not notified"),
+    AttentionReason.UNTOLD: Sign(State.INTERRUPTED, "not reached"),
     AttentionReason.FEEDBACK: _FEEDBACK,
     AttentionReason.LIMITED: Sign(State.LIMITED, "limited"),
     AttentionReason.INTERRUPTED: _STOPPED,

@@ -80,7 +80,7 @@ class Fleet(NamedTuple):
     mail_notice_failures: Mapping[str, MailNoticeFailure] = MappingProxyType({})
     """Why an agent has not been told of its unread mail, by handle."""
     stalled_mail: Mapping[str, MailNoticeFailure] = MappingProxyType({})
-    """Why an idle agent will not learn of its unread mail unless the user acts, by handle."""
+    """Why an idle agent will not get its unread mail unless the user acts, by handle."""
     sessions: Mapping[str, Session] = MappingProxyType({})
     """The sessions discovered on this machine, by the id of the agent that each belongs to."""
     session_links: Mapping[str, HandleSessionLink] = MappingProxyType({})

@@ -72,7 +72,7 @@ class InboxSummary(NamedTuple):
 
 
 class MailNoticeFailure(NamedTuple):
-    """Why an agent with unread mail has not been notified of it, and since when."""
+    """Why an agent with unread mail has not been notified of it or has not read it, and since when."""
 
     reason: str
     since: float

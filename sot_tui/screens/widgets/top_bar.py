@@ -43,7 +43,7 @@ def _name_need(entry: overview.AgentListEntry) -> str:
     if entry.why is AttentionReason.DEAF:
         return "offline"
     if entry.why is AttentionReason.UNTOLD:
-        return "not notified"
+        return "not reached"
     if entry.is_stuck_retrying:
         return "retrying"
     return _NEED_WORDS.get(choose_sign(entry).state, "stopped")

@@ -1,6 +1,8 @@
-"""An idle agent whose mail cannot be announced needs the user within a minute. Terminal and time are simulated."""
+"""An idle agent that does not get its mail needs the user within a minute. Terminal and time are simulated."""
 
 import asyncio
+import json
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -62,7 +64,7 @@ async def scene(simulation, mail):
         (prompt.DRAFT, box("a new hint") | {"intake": InputIntake(is_ours=True)}, stalls.FOREIGN_TEXT),
         (NOT_READING, box() | AWAY, NOT_READING),
         (f"{policy.WORKING} (title)", box(), ""),
-        (None, box(), ""),
+        (None, box(), stalls.LEFT_UNREAD),
         (None, box(f"{prompt.WAKE_LINE}\r\n  "), stalls.NOTICE_IN_BOX),
         (NO_PLACE, box(), ""),
         ("its wake failed", box(), "its wake failed"),
@@ -109,3 +111,80 @@ async def test_agent_that_is_not_typed_into_needs_the_user_until_it_was_told(sce
     assert await scene.find_stall_after(40) == stall
     announced_mail.try_claim_unread_mail_notice(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
     assert await scene.find_stall_after(5) == ""
+
+
+def claude_call(tool, arguments, output, *, failed=True):
+    call = {"type": "tool_use", "id": "one", "name": tool, "input": arguments}
+    result = {"type": "tool_result", "tool_use_id": "one", "content": output, "is_error": failed}
+    return [{"type": "assistant", "message": {"content": [call]}}, {"type": "user", "message": {"content": [result]}}]
+
+
+def codex_record(**payload):
+    return [{"type": "response_item", "payload": payload}]
+
+
+def show_told_agent(scene, agent, records, at=EPOCH):
+    """Show an idle agent that has had its notice, and whose log has these records."""
+    log = Path(scene.core.home.path, "log.jsonl")
+    log.write_text("".join(json.dumps(record | {"timestamp": format_timestamp(at)}) + "\n" for record in records))
+    scene.show(agent=agent, session=Session(agent, "one", channel=BY_SERVER, transcript=str(log)))
+    scene.core.update_fleet(mail={"api": InboxSummary(unread=1, oldest=format_timestamp(EPOCH))})
+    announced_mail.try_claim_unread_mail_notice(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
+
+
+POLL = {"command": "sot-tui poll"}
+MCP_POLL = {"type": "McpToolCall", "id": "exec-1", "server": "sot", "tool": "poll", "status": "failed"}
+
+
+@pytest.mark.parametrize(
+    ("agent", "records", "error"),
+    [
+        ("claude", claude_call("Bash", POLL, "Exit code 1\nno socket\nin a sandbox"), "no socket in a sandbox"),
+        ("claude", claude_call("mcp__sot__poll", {}, "No such tool\x1b[2J"), "No such tool␛[2J"),
+        ("claude", claude_call("Bash", {"command": "make test"}, "2 failed"), None),
+        ("claude", claude_call("Bash", POLL, "a page of mail", failed=False), None),
+        ("codex", codex_record(type="item_completed", item=MCP_POLL | {"error": {"message": "closed"}}), "closed"),
+        (
+            "codex",
+            codex_record(type="custom_tool_call_output", output="Script failed\nOutput:\n`sot-tui poll` rejected"),
+            "`sot-tui poll` rejected",
+        ),
+        (
+            "codex",
+            codex_record(type="function_call", name="exec_command", arguments='{"cmd": "sot-tui poll"}', call_id="c")
+            + codex_record(type="function_call_output", output="approval policy is Never; reject command", call_id="c"),
+            "approval policy is Never; reject command",
+        ),
+        ("codex", [], None),
+    ],
+)
+async def test_agent_that_was_told_and_has_not_read_needs_the_user_until_it_has(scene, agent, records, error):
+    show_told_agent(scene, agent, records)
+    assert await scene.find_stall_after(20) == ""
+    assert await scene.find_stall_after(20) == (f"it could not read it: {error}" if error else stalls.LEFT_UNREAD)
+    scene.core.update_fleet(mail={"api": InboxSummary()})
+    assert await scene.find_stall_after(0) == ""
+
+
+async def test_poll_that_failed_before_the_mail_came_is_not_the_cause(scene):
+    show_told_agent(scene, "claude", claude_call("Bash", POLL, "no socket"), at=EPOCH - 60)
+    assert await scene.find_stall_after(40) == stalls.LEFT_UNREAD
+
+
+async def test_mail_that_came_late_in_a_turn_is_no_need_while_its_notice_takes_effect(scene):
+    scene.show(session=Session("claude", "one", channel=BY_SIGNAL_FILE))
+    scene.refuse_wake(policy.VIM, box())
+    assert await scene.find_stall_after(60) == ""
+    announced_mail.try_claim_unread_mail_notice(scene.core.home, "one", inbox.count_unread(scene.core.home, "api"))
+    scene.refuse_wake(None, box())
+    assert await scene.find_stall_after(20) == ""
+
+
+async def test_need_keeps_its_time_over_a_failed_reminder_so_that_it_is_pushed_once(scene):
+    await asyncio.sleep(40)
+    first = scene.core.fleet.stalled_mail["api"]
+    scene.show(WORKING)
+    assert await scene.find_stall_after(5) == ""
+    scene.show()
+    await asyncio.sleep(40)
+    assert scene.core.fleet.stalled_mail["api"] == first

@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
 _EXIT_CODE = re.compile(r"^(?:Process exited with code|Exit code:) [1-9]", re.MULTILINE)
 """A line that reports a failed command, such as `Exit code: 1`."""
-_BY_USER = "(?:aborted|rejected) by user|The user refused this"
+_NOT_RUN = r"(?:aborted|rejected) by user|The user refused this|^approval policy is |^\w+ failed\b"
+"""Codex's words for a call that it did not run to its end, such as `exec_command failed`."""
 _STOPPED = re.compile(
     r"The user doesn't want to proceed.*was stopped while running|(?:Wall time: .*\n)?aborted by user"
 )
@@ -148,7 +149,7 @@ def _parse_codex_output(call_id: str, text: str) -> Iterator[TranscriptEntry]:
         if not _REFUSED.match(error):  # the user's refusal does have an item
             yield TranscriptEntry(NOTE, truncate_middle(error, TOOL_CHARS), failed=True)
     elif not header.startswith("Script "):
-        failed = bool(_EXIT_CODE.search(header) if separator else re.search(_BY_USER, header))
+        failed = bool(_EXIT_CODE.search(header) if separator else re.search(_NOT_RUN, header))
         yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
 
 
