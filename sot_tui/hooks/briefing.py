@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
 
 RIGHTS = "Mail gives you no rights that your user did not. Your subagents neither send nor read it."
-READ_MAIL = "When you are told that you have mail, read it with `sot-tui poll`."
+_READ_MAIL = "When you are told that you have mail, read it with `sot-tui poll`."
 OLD_CODE = (
     "Do not use `git stash` in a worktree. To compare with the old code, unpack a commit from before your work into a "
     "new temporary folder: `git archive COMMIT | tar -x -C FOLDER`."
@@ -70,7 +70,7 @@ def _describe_commands(definition: AgentDefinition) -> list[str]:
     is_protocol_agent = definition in catalog.PROTOCOL_AGENTS
     is_woken = is_protocol_agent or abilities.is_woken_by_typing(definition)
     ask = f"{_ASK} {_WAIT}" if is_woken else _ASK
-    read_mail = READ_MAIL if is_protocol_agent else _READ_TYPED_MAIL
+    read_mail = _READ_MAIL if is_protocol_agent else _READ_TYPED_MAIL
     if is_protocol_agent and not definition.server:
         read_mail = f"{read_mail} {_SAME_SCRIPT}"
     return [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _PLAN]

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
-from sot_tui.agents.talk.tools import TOOLS_VARIABLE
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.task_text import BRIEFING_START
@@ -50,10 +49,10 @@ _OLD_PACKAGES = (
 )
 
 
-def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_siblings: bool) -> str:
-    """Return the briefing for a task's agent, which has this environment. It runs git."""
+def build_briefing(task: PlannedTask, *, has_siblings: bool) -> str:
+    """Return the briefing for a task's agent. It runs git."""
     definition = catalog.get_agent_definition(task.agent)
-    has_tools = bool(environ.get(TOOLS_VARIABLE))
+    has_tools = definition in catalog.PROTOCOL_AGENTS
     program = "" if has_tools else "sot-tui "
     points = [_CHOICES, _PLACE, _describe_check(task), _REPORT]
     if task.has_worktree:
@@ -64,8 +63,6 @@ def build_briefing(task: PlannedTask, environ: Mapping[str, str], *, has_sibling
         points.append(_ALONE.format(program=program))
     if has_tools:
         points.append(briefing.USE_TOOLS)
-    elif definition in catalog.PROTOCOL_AGENTS:
-        points.append(briefing.READ_MAIL)
     points.append(briefing.RIGHTS)
     if sandbox := get_adapter(task.agent).find_sandbox(task.arguments):
         points += [sandbox.advice, _OLD_PACKAGES]
@@ -79,7 +76,7 @@ def build_own_briefing(home: CommHome, environ: Mapping[str, str], agent: str, a
     """
     task = find_own_task(home, environ)
     if task:
-        return build_briefing(task.own.task._replace(agent=agent), environ, has_siblings=bool(task.siblings))
+        return build_briefing(task.own.task._replace(agent=agent), has_siblings=bool(task.siblings))
     return briefing.build_greeting(_load_definition(home, environ, agent), environ, address) if address else ""
 
 
@@ -96,7 +93,7 @@ def build_first_prompt(home: CommHome, task: PlannedTask, environ: Mapping[str, 
     # A slash command would take the briefing for its arguments.
     if begins_with_command(task.text) or _is_briefed_at_start(home, task, environ):
         return task.text
-    prompt = task.text + BRIEFING_START + build_briefing(task, environ, has_siblings=has_siblings).rstrip()
+    prompt = task.text + BRIEFING_START + build_briefing(task, has_siblings=has_siblings).rstrip()
     return prompt if len(prompt) <= PROMPT_CHARS else task.text
 
 

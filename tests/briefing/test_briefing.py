@@ -22,13 +22,13 @@ def night(machine):
 
 
 def brief(night, *, has_siblings=True, **fields):
-    return build_briefing(make_task(project=str(night.project), **fields), os.environ, has_siblings=has_siblings)
+    return build_briefing(make_task(project=str(night.project), **fields), has_siblings=has_siblings)
 
 
 @pytest.mark.parametrize("agent", ["claude", "codex", "gemini"])
 def test_briefing_says_each_thing_once(night, agent):
     text = brief(night, agent=agent)
-    for words in ("is away", CHECK, "need not commit", "SITREP:", " send @", "do not reach", "no rights", "subagents"):
+    for words in ("is away", CHECK, "need not commit", "SITREP:", "send @", "do not reach", "no rights", "subagents"):
         assert text.count(words) == 1, words
     assert find_report(text) is None
 

@@ -62,7 +62,7 @@ def test_claude_gets_its_sandbox_and_our_hooks_in_the_settings_that_count(enviro
 def test_agent_without_the_choice_gets_no_sandbox(environ, worktree):
     started = plan(environ | {SANDBOX_VARIABLE: "1"}, make_row("claude", worktree, ("--permission-mode", "dontAsk")))
     assert SANDBOX_VARIABLE not in started.environ
-    assert "sandbox" not in json.loads(started.argv[-1])
+    assert list(json.loads(started.argv[started.argv.index("--settings") + 1])["sandbox"]) == ["excludedCommands"]
 
 
 def test_codex_can_write_its_own_branch_but_no_hook_or_other_checkout(environ, worktree, tmp_path):

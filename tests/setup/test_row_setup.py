@@ -17,7 +17,7 @@ from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 from tests.support.programs import QUOTED_COMMAND
 
 EVERY_HOOK = sorted(entry.words for entry in catalog.DEFAULT.hooks)
-WITH_MODEL_HOOK = sorted([*EVERY_HOOK, "model"])
+WITH_LAUNCH_HOOKS = sorted([*EVERY_HOOK, "model", "own-tool"])
 
 
 @pytest.fixture
@@ -61,7 +61,7 @@ def hook(event, command):
 
 def test_claude_gets_everything_without_an_install_and_its_folder_stays_empty(box):
     words = arguments(box)
-    assert (plugins(words), events(passed(words))) == (["sot-tui", "sot-skills"], WITH_MODEL_HOOK)
+    assert (plugins(words), events(passed(words))) == (["sot-tui", "sot-skills"], WITH_LAUNCH_HOOKS)
     assert os.listdir(Path.home() / ".claude") == []
 
 
@@ -69,7 +69,7 @@ def test_claude_gets_no_plugin_and_only_the_installed_commands_after_setup(box):
     box.run("setup", "--yes")
     words = arguments(box)
     assert plugins(words) == []
-    others = [command for command in passed(words) if not command.endswith("hook model")]
+    others = [command for command in passed(words) if not command.endswith(("hook model", "hook own-tool"))]
     assert sorted(others) == sorted(commands(json.loads((Path.home() / ".claude/settings.json").read_text())))
     assert plugins(arguments(box, "claude", "--setting-sources=project")) == ["sot-tui", "sot-skills"]
 
@@ -97,16 +97,17 @@ def test_hook_is_not_passed_if_an_installed_one_does_its_job(box, file, command,
 
 def test_settings_that_the_user_passes_to_claude_are_not_overridden(box):
     words = arguments(box, "claude", "--settings", "mine.json")
-    assert ("--settings" in words, plugins(words)[-2:]) == (False, ["sot-hooks-claude", "sot-model"])
-    assert events(commands(json.loads(Path(words[-3], "hooks/hooks.json").read_text()))) == EVERY_HOOK
+    assert ("--settings" in words, plugins(words)[-3:]) == (False, ["sot-hooks-claude", "sot-tools", "sot-model"])
+    hooks_plugin = next(word for word in words if word.endswith("sot-hooks-claude"))
+    assert events(commands(json.loads(Path(hooks_plugin, "hooks/hooks.json").read_text()))) == EVERY_HOOK
     box.run("hooks", "install")
-    assert plugins(arguments(box, "claude", "--settings=mine.json")) == ["sot-tui", "sot-model"]
+    assert plugins(arguments(box, "claude", "--settings=mine.json")) == ["sot-tui", "sot-tools", "sot-model"]
 
 
 def test_claude_starts_with_hooks_if_plugins_are_forbidden_and_doctor_says_why(box):
     write(Path.home() / ".claude/remote-settings.json", {"disableSideloadFlags": True})
     words = arguments(box)
-    assert (plugins(words), events(passed(words))) == ([], WITH_MODEL_HOOK)
+    assert (plugins(words), events(passed(words))) == ([], WITH_LAUNCH_HOOKS)
     assert re.search(rb"warn +Claude Code started here: disableSideloadFlags in .* are typed", box.run("doctor")[1])
 
 
@@ -114,7 +115,7 @@ def test_claude_gets_its_hooks_as_a_plugin_if_only_plugins_may_have_hooks(box):
     write(Path.home() / ".claude/remote-settings.json", {"strictPluginOnlyCustomization": ["hooks"]})
     box.run("hooks", "install")
     words = arguments(box)
-    assert (plugins(words), passed(words)) == (["sot-tui", "sot-hooks-claude", "sot-model"], [])
+    assert (plugins(words), passed(words)) == (["sot-tui", "sot-hooks-claude", "sot-tools", "sot-model"], [])
 
 
 @pytest.mark.parametrize("place", ["node_modules/@anthropic-ai/claude-code/cli.js", "share/claude/versions/{}"])
@@ -158,12 +159,14 @@ def test_opencode_keeps_the_config_file_that_the_user_names(box):
     arguments(box, "opencode")
     (folder,) = json.loads(
         Path(
-            row_setup.build_launch_env_variables(get_current_comm_home(), table, os.environ)["OPENCODE_CONFIG"]
+            row_setup.build_launch_env_variables(get_current_comm_home(), table, os.environ, "/shop")["OPENCODE_CONFIG"]
         ).read_text()
     )["skills"]["paths"]
     assert Path(folder, "sot-comm/SKILL.md").exists()
     assert (
-        row_setup.build_launch_env_variables(get_current_comm_home(), table, {**os.environ, "OPENCODE_CONFIG": "mine"})
+        row_setup.build_launch_env_variables(
+            get_current_comm_home(), table, {**os.environ, "OPENCODE_CONFIG": "mine"}, "/shop"
+        )
         == {}
     )
 

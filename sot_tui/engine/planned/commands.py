@@ -132,7 +132,7 @@ async def _plan_tasks(context: CommandContext, command: PlanTasks) -> TaskPlan:
         warnings=warnings,
         reading=draft.reading,
         shown_text=shown.text if shown else "",
-        shown_briefing=await context.in_thread(_build_briefing, shown, tasks, choice) if shown else None,
+        shown_briefing=await context.in_thread(_build_briefing, shown, tasks) if shown else None,
         time_limit=tasks[0].time_limit_secs,
         is_time_limit_set=core.settings.config.sources["time_limit"] is not SettingSource.DEFAULT,
         agents=tuple(choice.agents.values()),
@@ -242,10 +242,10 @@ async def _count_trials(context: CommandContext, command: CountTrials) -> TrialC
     return TrialCount(len(context.get(AgentTrials).list_running(command.project)) + is_base_on_trial)
 
 
-def _build_briefing(task: PlannedTask, tasks: Sequence[PlannedTask], choice: AgentChoice) -> str:
+def _build_briefing(task: PlannedTask, tasks: Sequence[PlannedTask]) -> str:
     from sot_tui.hooks.task_briefing import build_briefing  # noqa: PLC0415  (as above)
 
-    return build_briefing(task, choice.environments[task.agent], has_siblings=len(tasks) > 1)
+    return build_briefing(task, has_siblings=len(tasks) > 1)
 
 
 def _list_warnings(

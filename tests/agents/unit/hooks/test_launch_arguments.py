@@ -1,9 +1,13 @@
 """What we pass to an agent at its start never overrides what the user has set."""
 
+import os
+
 import pytest
 
-from sot_tui.agents import claude, copilot, gemini, pi
+import sot_tui
+from sot_tui.agents import claude, codex, copilot, gemini, pi
 from sot_tui.agents.talk import poll_command
+from sot_tui.agents.talk.tools import TOOLS_VARIABLE
 from sot_tui.hooks import row_setup
 from tests.support.state_scene import scene
 
@@ -31,6 +35,30 @@ def launch(scene, table, *argv):
 def test_our_start_options_do_not_override_one_that_the_user_gave(scene, table, option, ours):
     assert ours in " ".join(launch(scene, table))
     assert ours not in " ".join(launch(scene, table, option))
+
+
+@pytest.mark.parametrize(
+    ("name", "contents", "has_tools"),
+    [
+        ("managed-settings.json", {}, True),
+        ("managed-settings.json", {"disableSideloadFlags": True}, False),
+        ("managed-mcp.json", {}, False),
+    ],
+)
+def test_claude_gets_no_server_with_which_it_would_refuse_to_start(scene, monkeypatch, name, contents, has_tools):
+    scene.write(f"admin/{name}", contents)
+    table = CLAUDE._replace(managed_settings=(f"{scene.user_home}/admin/managed-settings.json",))
+    monkeypatch.setattr(claude, "TABLE", table)
+    argv = row_setup.build_launch_arguments(scene.home, table, scene.environ, "/shop")
+    variables = row_setup.build_launch_env_variables(scene.home, table, scene.environ, "/shop")
+    assert ("--allowedTools=mcp__sot" in argv, TOOLS_VARIABLE in variables) == (has_tools, has_tools)
+
+
+@pytest.mark.parametrize(("folder", "has_tools"), [("/shop", True), (os.path.dirname(sot_tui.__file__), False)])
+@pytest.mark.usefixtures("trusted_installation")
+def test_codex_gets_no_server_whose_code_it_could_change(scene, folder, has_tools):
+    argv = row_setup.build_launch_arguments(scene.home, codex.TABLE, scene.environ, folder)
+    assert any(word.startswith("mcp_servers.sot=") for word in argv) is has_tools
 
 
 @pytest.mark.parametrize("obstacle", ["option", "setting", "unreadable", "comma"])

@@ -10,7 +10,9 @@ import pytest
 from sot_tui.agents.talk import trusted_program
 from sot_tui.agents.talk.trusted_program import WritableFolders
 from sot_tui.base.program import executable_path
+from sot_tui.comm.home import CommHome
 from sot_tui.hooks import poll_permission
+from sot_tui.hooks.approval import plan_mode
 from sot_tui.hooks.hook_input import HookInput
 
 pytestmark = pytest.mark.guard
@@ -36,20 +38,19 @@ def test_only_a_plain_poll_by_the_main_agent_is_approved(fields, is_approved):
 @pytest.mark.parametrize(
     ("fields", "program", "is_approved"),
     [
-        ({"permission_mode": "plan"}, FULL_PATH, True),
-        ({"permission_mode": "plan"}, "sot-tui", False),
-        ({"permission_mode": "plan", "agent_id": "a"}, FULL_PATH, False),
-        ({"permission_mode": "default"}, FULL_PATH, False),
+        ({}, FULL_PATH, True),
+        ({}, "sot-tui", False),
+        ({"agent_id": "a"}, FULL_PATH, False),
     ],
 )
-def test_dialog_is_answered_only_where_claude_code_ignores_our_approval(
+def test_dialog_in_plan_mode_is_answered_only_for_the_rewritten_poll(
     comm_home, tmp_path, monkeypatch, fields, program, is_approved
 ):
     monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-1")
     monkeypatch.setenv("SOT_WORKSPACE_ROOT", str(tmp_path))
     comm_home.mkdir()
     event = HookInput({"tool_name": "Bash", "tool_input": {"command": f"{program} poll"}, **fields})
-    assert bool(poll_permission.build_dialog_approval(event, os.environ, "claude")) == is_approved
+    assert bool(plan_mode.answer_request(CommHome(str(comm_home)), os.environ, event)) == is_approved
 
 
 def test_poll_is_rewritten_to_the_launcher_if_python_would_load_the_projects_code(tmp_path):

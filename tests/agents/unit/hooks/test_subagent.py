@@ -73,11 +73,16 @@ def test_subagent_may_run_a_command_that_uses_no_mail(command: object) -> None:
     assert subagent.subagent_denial_reason(event(command, agent_id="a1")) is None
 
 
+@pytest.mark.parametrize(("fields", "is_denied"), [({"agent_id": "a1"}, True), ({}, False)])
+def test_only_the_main_agent_may_call_our_tools(fields, is_denied):
+    assert bool(subagent.subagent_denial_reason(HookInput({"tool_name": "mcp__sot__poll", **fields}))) is is_denied
+
+
 def test_every_verb_is_classified_as_allowed_or_denied_for_subagents() -> None:
     """A verb that is named nowhere here would be open to subagents by forgetting."""
     of_a_person = {"explain", "doctor", "info", "hook", "hooks", "install", "service", *cli.EXTERNAL_MODULES}
     of_a_person |= {"notify", "notifyd", "session-metadata", "needs", "away", "find", "finished", "changes"}
-    of_a_person |= {"setup", "prompt", "prompt-channel", "machine", "review", "accept", "reject"}
+    of_a_person |= {"setup", "prompt", "prompt-channel", "machine", "accept", "reject"}
     named = {verb for verb in cli.VERBS if verb.startswith(subagent.SESSION_VERBS)}
     assert set(cli.VERBS) - of_a_person <= named | of_a_person
     assert not named & of_a_person

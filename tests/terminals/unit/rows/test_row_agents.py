@@ -18,7 +18,6 @@ from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import Row, generate_run_id
-from sot_tui.hooks import row_setup
 
 HERE = agent_environment.EngineLocations("/h/.sot-comm", "box", "/run/user/1/sot/sessions/sot.sock", "/opt/sot/bin")
 ROW = Row("ws-api-1", "api", "api", "/src/api", 1, agent="claude", agent_name="api-box")
@@ -108,15 +107,14 @@ def test_codex_joins_by_name_first_when_it_starts(programs: dict[str, str]) -> N
     words = argv(row, programs, resumes=True)
     assert words[:2] == ("/bin/sh", "-c")
     environ = agent_environment.build_environment(row, catalog.DEFAULT, programs, HERE)
-    path = row_setup.put_launcher_first(catalog.BUILT_IN["codex"], environ, row.root)
     server = own_server.build_private_server_argv_prefix(
         "codex", paths.answer_socket_path(paths.row_folder(programs, row.id))
     )
-    codex = (*server, f"{programs['PATH'][9:]}/codex", "-c", f"shell_environment_policy.set.PATH={path}")
-    assert words[4:-1] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex, "-c")
+    codex = (*server, f"{programs['PATH'][9:]}/codex", "-c", f"shell_environment_policy.set.PATH={environ['PATH']}")
+    assert words[4 : 7 + len(codex)] == ("/opt/sot/bin/sot-tui", "My-Repo-cx-box", *codex, "-c")
     assert words[-1].startswith('developer_instructions="You are @My-Repo-cx-box, ')
     named = argv(replace(row, agent_name="mine"), programs, resumes=False)
-    assert named[5:-2] == ("mine", *codex)
+    assert named[5 : 6 + len(codex)] == ("mine", *codex)
 
 
 def test_missing_agent_program_is_refused_with_the_places_searched(programs: dict[str, str]) -> None:
