@@ -253,9 +253,10 @@ def _dispatch_local_command(args: list[str]) -> int:
             if failure := agent_command.explain_certain_failure(args):
                 print_stderr(failure)
                 return 1
-        message = None if verb in NEVER_UPGRADE else _wait_for_starting_engine() or _upgrade_daemon()
-        if message:
-            print_stderr(f"sot-tui: {message}")
+        if verb not in NEVER_UPGRADE:
+            _remove_old_rules()
+            if message := _wait_for_starting_engine() or _upgrade_daemon():
+                print_stderr(f"sot-tui: {message}")
         return _run_subcommand(module, args)
     if verb in {"-h", "--help", "help", "--help-all"}:
         from sot_tui.verbs.shared.command_overview import format_full_help, format_short_help
@@ -281,6 +282,17 @@ def _run_subcommand(module: ModuleType, args: list[str]) -> int:
 
         return print_agent_list(local_only="--local" in args)
     return int(module.main(args[1:]))
+
+
+def _remove_old_rules() -> None:
+    from sot_tui.hooks import old_rules
+
+    kept = old_rules.remove_unedited_files(os.environ)
+    is_read_by_user = os.isatty(2) and not any(map(os.environ.get, _AGENT_VARIABLES))
+    if kept and is_read_by_user and (warning := old_rules.warn_once(os.environ, kept)):
+        from sot_tui.verbs.shared.console import print_stderr
+
+        print_stderr(f"sot-tui: {warning}")
 
 
 def _wait_for_starting_engine() -> str | None:
@@ -361,6 +373,8 @@ def _open_dashboard(*, readonly: bool, on: str = "") -> int:
     reason = describe_library_conflict(pinned_only=True)
     if reason:
         raise RefusedError(reason)
+    if not readonly:
+        _remove_old_rules()
     try:
         with nullcontext() if readonly else start_lock.holding(os.environ):
             from sot_tui.screens.launch import main as open_dashboard

@@ -99,7 +99,6 @@ TABLE = AgentDefinition(
     prompts_by="server",
     hook_hides_dialog=True,
     shows_blocked_stop=True,
-    sandbox_rules="rules/sot-tui.rules",
     abilities="can be answered and prompted in any terminal. To get messages there, it must first run the command "
     "sot-tui join. If you started it with --no-daemon, it can be answered only after sot-tui away on",
     abilities_without_hooks="can be answered in any terminal. It gets messages once it is idle, if you start it "

@@ -15,8 +15,6 @@ NOTIFY = "notify"
 DAY_S = 86400
 """How long a hook may wait for the user."""
 
-SANDBOX_STEP = "sot-tui hooks install --sandbox"
-"""The command that installs `AgentDefinition.sandbox_rules`."""
 
 Argv = tuple[str, ...]
 Pairs = tuple[tuple[str, str], ...]
@@ -258,8 +256,6 @@ class AgentDefinition(NamedTuple):
     """The unit of a hook's timeout in the agent's settings: 1 for seconds, 1000 for milliseconds."""
     extension: str = ""
     """The install path, in the config folder, of a script from `files/` that watches the mail signal file."""
-    sandbox_rules: str = ""
-    """The install path of the rules that let mail commands leave the sandbox. Requires the user's consent."""
     hook_hides_dialog: bool = False
     """The agent shows no dialog while a hook waits, so the hook may only wait in away mode."""
     shows_blocked_stop: bool = False

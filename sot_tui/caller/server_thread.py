@@ -1,4 +1,4 @@
-"""Adjusts the environment of commands and hooks that an agent's server runs, and limits what they may start.
+"""Adjusts the environment of commands and hooks that an agent's server runs.
 
 Several Codex sessions can share one server process. Their commands and hooks inherit the environment of whichever
 process started that server, so their environment variables may describe another session's terminal. A session on a
@@ -15,7 +15,6 @@ from sot_tui.agents.conversations import is_valid_conversation_id
 from sot_tui.agents.sessions import handle_links
 from sot_tui.base import paths, processes
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.caller import identity, terminal_self_files
 from sot_tui.comm import names
 
@@ -25,8 +24,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.definition import AgentDefinition
     from sot_tui.comm.home import CommHome
 
-UNSANDBOXED_VERBS = frozenset({"join", "send", "poll", "status", "ask", "answer"})
-"""The verbs that `agents/files/sot-tui.rules` allows to run outside the sandbox."""
 _INHERITED_VARIABLES = (
     "SOT_WORKSPACE_ID",
     "SOT_COMM_SELF_FILE",
@@ -80,26 +77,13 @@ def _is_shared_self_file_taken(home: CommHome, environ: Mapping[str, str]) -> bo
 
 
 def prepare_subcommand_environment(home: CommHome, environ: MutableMapping[str, str], verb: str) -> None:
-    """Adjust `environ` for the sot-tui subcommand `verb` when an agent with a server runs it.
-
-    This selects the thread's identity. If the subcommand may run outside the sandbox, it is also barred from
-    starting programs.
-    """
+    """Select the thread's identity for the subcommand `verb`, if an agent with a server runs it."""
     definition = find_calling_agent(environ)
     if definition is None:
         return
     set_thread_identity_in_env(
         home, environ, environ[definition.session_variable], joins=verb in {"join", "session-start"}
     )
-    if is_let_out_by_rules(definition, environ, verb):
-        environ[NO_PROGRAMS_VARIABLE] = "1"
-
-
-def is_let_out_by_rules(definition: AgentDefinition, environ: Mapping[str, str], verb: str) -> bool:
-    """Return whether the rules that `sot-tui setup` installs let this agent run a verb outside its sandbox."""
-    if not definition.sandbox_rules or verb not in UNSANDBOXED_VERBS:
-        return False
-    return os.path.exists(f"{definition.config_folder(environ)}/{definition.sandbox_rules}")
 
 
 def find_calling_agent(environ: Mapping[str, str]) -> AgentDefinition | None:

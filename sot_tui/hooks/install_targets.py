@@ -50,19 +50,12 @@ class InstallTarget(NamedTuple):
         """The agent's display name, with the account unless it is the main one."""
         return f"{self.definition.name} (account {self.account})" if self.account else self.definition.name
 
-    def get_extra_files_to_install(self, *, sandbox: bool = False, with_plugin: bool = False) -> dict[str, str]:
+    def get_extra_files_to_install(self, *, with_plugin: bool = False) -> dict[str, str]:
         """Return the files to install besides the hooks, as a mapping from name to path.
 
-        The sandbox rules and the plugin are included only if they are requested or already installed.
+        The plugin is included only if it is requested or already installed.
         """
-        rules = self.definition.sandbox_rules
-        with_rules = sandbox or os.path.isfile(f"{self.folder}/{rules}")
-        names = (
-            *skills.SKILLS,
-            self.definition.extension,
-            rules if with_rules else "",
-            *self._list_plugin_files_to_install(asked=with_plugin),
-        )
+        names = (*skills.SKILLS, self.definition.extension, *self._list_plugin_files_to_install(asked=with_plugin))
         return {name: skills.get_skill_install_path(self.environ, self.definition.key, name) for name in names if name}
 
     def _list_plugin_files_to_install(self, *, asked: bool) -> tuple[str, ...]:

@@ -1,8 +1,8 @@
 """Installs and removes the skill files that teach agents to exchange mail (sot-comm).
 
 Each file that sot-tui writes ends with a hash of its contents (the seal). A file that the user wrote or edited has no
-matching seal, and is never overwritten or removed. Claude Code's plugin, Copilot's extension and Codex's rules are
-managed in the same way.
+matching seal, and is never overwritten or removed. Claude Code's plugin and Copilot's extension are managed in the same
+way.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ def render_skill_file(name: str) -> bytes:
         head, tail = (part.replace(b"PROGRAM", quoted) for part in source.split(b"SEAL"))
         return _append_content_hash(head, tail)
     path_list = json.dumps(list(dict.fromkeys((executable, os.path.realpath(executable)))), ensure_ascii=False)
-    comment = b"\n// " if name.endswith(".ts") else b" "  # the other files end in an open comment
+    comment = b"\n// " if name.endswith(".ts") else b" "  # the extension ends in an open comment
     return _append_content_hash(source.rstrip().replace(b"PATHS", os.fsencode(path_list)) + comment)
 
 
@@ -95,11 +95,13 @@ def check_skill_file_state(home: CommHome, path: str, name: str) -> SkillFileSta
     expected = render_skill_file(name)
     if data == expected:
         return SkillFileState.OURS
-    # If the hash still fits the contents, some version of sot-tui wrote the file and nobody has edited it.
+    return SkillFileState.OTHER if is_unedited(data) else SkillFileState.FOREIGN
+
+
+def is_unedited(data: bytes) -> bool:
+    """Return whether some version of sot-tui wrote a file, and its hash still fits its contents."""
     body, _, rest = data.rpartition(_SEAL_PREFIX)
-    if _append_content_hash(body, rest.partition(_SEAL_SUFFIX)[2]) == data:
-        return SkillFileState.OTHER
-    return SkillFileState.FOREIGN
+    return _append_content_hash(body, rest.partition(_SEAL_SUFFIX)[2]) == data
 
 
 def install_skill(home: CommHome, path: str, name: str) -> SkillFileState:

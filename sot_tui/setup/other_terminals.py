@@ -34,7 +34,6 @@ class SetupComponent(Enum):
     SKILLS = "It learns how to send and read messages."
     PLUGIN = "It takes your prompts, gets an address and reads its messages without asking."
     EXTENSION = "It hears of new messages while it is idle."
-    SANDBOX_RULES = "sot-tui join, send, poll, status, ask and answer run outside its sandbox."
 
     @property
     def label(self) -> str:
@@ -168,15 +167,13 @@ def _describe_error(error: SotError | OSError) -> str:
 
 
 def _get_setup_component_of_file(target: InstallTarget, name: str) -> SetupComponent:
-    named = {
-        target.definition.extension: SetupComponent.EXTENSION,
-        target.definition.sandbox_rules: SetupComponent.SANDBOX_RULES,
-    }
-    return SetupComponent.SKILLS if name in skills.SKILLS else named.get(name, SetupComponent.PLUGIN)
+    if name in skills.SKILLS:
+        return SetupComponent.SKILLS
+    return SetupComponent.EXTENSION if name == target.definition.extension else SetupComponent.PLUGIN
 
 
 def _list_installable_files(target: InstallTarget) -> dict[str, str]:
-    return target.get_extra_files_to_install(sandbox=True, with_plugin=True)
+    return target.get_extra_files_to_install(with_plugin=True)
 
 
 def _find_components_by_file_state(

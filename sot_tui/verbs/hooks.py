@@ -10,16 +10,12 @@ import os
 from functools import partial
 
 from sot_tui.agents.catalog import WITH_HOOKS
-from sot_tui.agents.definition import HOOK, SANDBOX_STEP, HookSpec
+from sot_tui.agents.definition import HOOK, HookSpec
 from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.base.program import (
-    get_own_command_name_or_path,
-    qualify_program_path_in_command,
-    require_permanent_install,
-)
+from sot_tui.base.program import get_own_command_name_or_path, require_permanent_install
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.skills import SkillFileState
@@ -40,12 +36,10 @@ Examples:
   sot-tui hooks status                   show what is installed, and anything that switches it off
   sot-tui hooks uninstall                remove exactly what install added, and the plugin
 
-Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--sandbox]
-                     [--usage] [--json]
+Usage: sot-tui hooks install|uninstall|status|diff [--agent claude|codex|gemini|copilot] [--notify] [--usage] [--json]
 
   --notify    also add Claude Code's push notification hooks (the default if a topic is configured);
               with uninstall, remove only those
-  --sandbox   with install: let Codex run the message commands outside its sandbox
   --usage     also show context and plan usage of Claude Code in other terminals, by a status line that runs yours
               unchanged; with uninstall, remove only that
   --json      with status: print JSON
@@ -76,12 +70,8 @@ def main(argv: list[str]) -> int:
         return report_usage_error(USAGE, f"sot-tui hooks: {error or 'expected install, uninstall, status or diff'}")
     if as_json and positional[0] != "status":
         return report_usage_error(USAGE, "sot-tui hooks: --json works only with status")
-    if args.has_option("--sandbox") and positional[0] != "install":
-        return report_usage_error(USAGE, "sot-tui hooks: --sandbox works only with install")
     usage = args.has_option("--usage")
     subcommand = partial(_SUBCOMMANDS[positional[0]], usage=usage)
-    if args.has_option("--sandbox"):
-        subcommand = partial(subcommand, consents=True)
     home = get_current_comm_home()
     if positional[0] == "install":
         require_permanent_install(os.environ)
@@ -129,13 +119,10 @@ def _lacks_status_line(target: InstallTarget, current: dict[str, Any]) -> bool:
     return bool(target.definition.status_line) and not status_line.is_status_line_installed(current)
 
 
-def _install_hooks(
-    home: CommHome, target: InstallTarget, notify: bool, *, usage: bool, consents: bool = False
-) -> ExitCode:
+def _install_hooks(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
     """Install the hooks, skills and other files for one account of an agent, and print what changed.
 
-    `notify` adds the hooks for pushes, and `usage` the status line. `consents` means that the user passed `--sandbox`,
-    without which the rules that let commands leave the sandbox are not installed.
+    `notify` adds the hooks for pushes, and `usage` the status line.
     """
     agent = target.definition.key
     path = target.hook_settings_path
@@ -170,20 +157,13 @@ def _install_hooks(
     pushing = sum(entry in WITH_HOOKS[agent].push_hooks for entry in entries)
     if notify or pushing:
         _explain_notification_problems(home, agent, pushing)
-    files = target.get_extra_files_to_install(sandbox=consents)
-    for name, file in files.items():
+    for name, file in target.get_extra_files_to_install().items():
         state = skills.install_skill(home, file, name)
         if state in {SkillFileState.OURS, SkillFileState.FOREIGN}:
             action = state.value
         else:
             action = "was added" if state is SkillFileState.MISSING else "was updated"
         print_result(f"  {_describe_skill_or_file(name)} {action}: {file}")
-    sandbox_rules = WITH_HOOKS[agent].sandbox_rules
-    if sandbox_rules and sandbox_rules not in files:
-        print_result(
-            "  its sandbox blocks the message commands; to allow them in any terminal: "
-            f"{qualify_program_path_in_command(SANDBOX_STEP, os.environ)}"
-        )
     _warn_if_hooks_disabled(home, target)
     return ExitCode.OK
 

@@ -11,10 +11,6 @@ import pytest
 
 from sot_tui.agents.doors import own_server
 from sot_tui.base import processes
-from sot_tui.base.program import NO_PROGRAMS_VARIABLE
-from sot_tui.caller import server_thread
-from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import client
 from tests.answers.scripted_claude import wait_for_file_text
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND
@@ -85,26 +81,3 @@ def test_threads_on_the_shared_server_have_their_own_identity_and_not_that_of_it
     assert [machine.entry(name).get("summary") or "" for name in ("Api-box", "second")] == ["for the build", ""]
     assert not machine.entry().get("workspace_id")
     assert not (machine.home / "self").exists()
-
-
-@pytest.mark.parametrize(
-    ("verb", "rules", "starts"),
-    [
-        *((verb, True, False) for verb in ("join", "send", "poll", "status")),
-        ("relay", True, True),
-        ("send", False, True),
-    ],
-)
-def test_command_that_the_rules_let_out_of_the_sandbox_starts_no_ssh(machine, monkeypatch, verb, rules, starts):
-    machine.write(".local/bin/ssh", '#!/bin/sh\n: >"$HOME/started"\n').chmod(0o700)
-    if rules:
-        machine.write(".codex/rules/sot-tui.rules", "")
-    monkeypatch.setenv("PATH", f"{machine.home}/.local/bin")
-    monkeypatch.setenv("CODEX_THREAD_ID", str(uuid4()))
-    monkeypatch.setenv(NO_PROGRAMS_VARIABLE, "")
-    home = get_current_comm_home()
-    server_thread.prepare_subcommand_environment(home, os.environ, verb)
-    client.send_request(
-        home.clock, "ssh:hub.invalid", client.build_client_identity({}, "box", "", home.path), "ping", {}, 60
-    )
-    assert (machine.home / "started").exists() is starts

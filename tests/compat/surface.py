@@ -22,6 +22,7 @@ _CHANGED_ON_PURPOSE = {
     for fact in ("exit 0", "outcome done")
 }
 """These tasks changed nothing and gave no report, so they now need the user."""
+_CHANGED_ON_PURPOSE.add(("hooks", "--sandbox"))  # it installed rules that let Codex out of its sandbox
 
 
 def find_lost_facts(release, part, observed):

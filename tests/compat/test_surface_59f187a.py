@@ -29,7 +29,13 @@ def recorded(prefix, source=FACTS):
     return {key.removeprefix(prefix): value for key, value in source.items() if key.startswith(prefix)}
 
 
-CALLS = {line: code for line, code in recorded("exit code: ").items() if not any(part in line for part in NOT_CALLS)}
+REMOVED_FLAG = "--sandbox"
+"""It installed rules that let Codex out of its sandbox."""
+CALLS = {
+    line.removesuffix(f" {REMOVED_FLAG}"): code
+    for line, code in recorded("exit code: ").items()
+    if not any(part in line for part in NOT_CALLS)
+}
 
 
 def call(line, *values, project="shop"):
@@ -49,7 +55,7 @@ def test_commands_keep_their_exit_codes_and_flags_without_a_daemon():
     for line in CALLS:
         if not WITH_A_DAEMON.search(line):
             flags = NAMES.get(f"flags: {line.removesuffix(' --help')}", ()) if line.endswith("--help") else ()
-            assert set(flags) <= set(re.findall(r"(?<![\w-])-[a-z-]+", call(line))), line
+            assert set(flags) - {REMOVED_FLAG} <= set(re.findall(r"(?<![\w-])-[a-z-]+", call(line))), line
 
 
 def test_commands_keep_their_exit_codes_and_json_keys_with_a_daemon(stored, claude):

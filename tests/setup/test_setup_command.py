@@ -35,7 +35,7 @@ def test_unconfirmed_setup_writes_nothing(box, words, code):
     before = home_files()
     done, out, _ = box.run("setup", *words)
     assert (done, home_files(), box.comm.joinpath("bin").exists()) == (code, before, False)
-    assert (b"run outside its sandbox" in out) == (code != 2)
+    assert (b"It learns how to send and read messages" in out) == (code != 2)
 
 
 @pytest.mark.parametrize(("typed", "code"), [(b"y\n", 0), (b"\n", 1), (b"\x04", 1)])
@@ -58,7 +58,7 @@ def test_confirmed_setup_does_every_step_and_removal_restores_every_byte(box):
         assert json.loads((folder / ".claude-plugin/plugin.json").read_text())["name"] == "sot-tui"
         assert json.loads((folder / "hooks/hooks.json").read_text())["modules"] == ["./bridge.ts"]
         assert COMMAND in (folder / "hooks/tool_hooks.ts").read_text()
-    assert (Path.home() / ".codex/rules/sot-tui.rules").exists()
+    assert not (Path.home() / ".codex/rules").exists()
     assert [one["level"] for one in findings(box, "scripts") + findings(box, "plugin")] == ["ok"] * 3
     assert box.run("setup")[:2] == (0, b"Your other terminals are already set up.\n")
     assert box.run("setup", "--remove")[0] == 1

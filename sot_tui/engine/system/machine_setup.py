@@ -33,7 +33,6 @@ _CHANGE_SUMMARIES = {
     SetupComponent.SKILLS: ("Skills", "Agents learn to send messages."),
     SetupComponent.PLUGIN: ("Plugin", "Claude Code takes your prompts and reads messages without asking."),
     SetupComponent.STATUS_LINE: ("Status", "Claude Code shows its plan usage."),
-    SetupComponent.SANDBOX_RULES: ("Rules", "Codex may run the message commands outside its sandbox."),
     SetupComponent.EXTENSION: ("Add-on", "Copilot gets messages when idle."),
 }
 """A short label and one sentence for each component. Together they must fit on a small screen."""

@@ -10,7 +10,6 @@ import os
 from sot_tui.agents import abilities, catalog, start_options
 from sot_tui.agents.catalog import BUILT_IN, PROTOCOL_AGENTS
 from sot_tui.agents.channels.plugin_errors import read_plugin_error
-from sot_tui.agents.definition import SANDBOX_STEP
 from sot_tui.agents.sessions.discovery import SessionScanner
 from sot_tui.base import processes, program
 from sot_tui.base.errors import SotError
@@ -85,8 +84,6 @@ def _check_agent_installation(home: CommHome, definition: AgentDefinition) -> li
         hooks_finding, *_ = per_account[0]
         has_hooks = hooks_finding.level is FindingLevel.OK
     findings += check_agent_start_options(home, definition, os.environ)
-    if has_hooks:
-        findings += _check_sandbox_rules(definition)
     for target, hooks in accounts:
         if hooks.has_folder:
             findings += check_claude_plugin_is_installed(home, target, has_hooks=not hooks.missing)
@@ -118,16 +115,6 @@ def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
     effect = BUILT_IN[status.agent].without_hooks if status.missing == status.total else "some of its events are missed"
     fact = f"{amount} installed in {status.path}, so in other terminals {effect}"
     return warn(what, fact, SETUP)
-
-
-def _check_sandbox_rules(definition: AgentDefinition) -> list[DoctorFinding]:
-    """Warn if the agent has a sandbox but no rules that let sot-tui's message commands run outside it."""
-    if not definition.sandbox_rules or os.path.isfile(
-        f"{definition.config_folder(os.environ)}/{definition.sandbox_rules}"
-    ):
-        return []
-    fact = "blocks the message commands, so in other terminals it asks you before each"
-    return [warn(f"sandbox of {definition.key}", fact, SANDBOX_STEP)]
 
 
 def _check_account_hooks_and_skills(

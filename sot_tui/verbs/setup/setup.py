@@ -25,7 +25,7 @@ Usage: sot-tui setup [--remove] [--yes | --dry-run]
   --dry-run   show what would change, and change nothing
 
 Agents that you start from sot-tui need none of this. For the others it adds hooks and skills to every agent and account
-on this machine, a plugin and a status line to Claude Code, sandbox rules to Codex, and shell scripts for messages.
+on this machine, a plugin and a status line to Claude Code, and shell scripts for messages.
 A settings file is backed up as *.bak before it is changed. Run it again after an upgrade. To install only some of it,
 see sot-tui hooks.
 

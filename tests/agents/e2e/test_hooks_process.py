@@ -649,21 +649,16 @@ def test_diff_against_a_complete_first_release_install_shows_what_is_new_and_exi
         assert (ended, b"hook interrupt" in out) == (code, True)
 
 
-@pytest.mark.parametrize(
-    ("agent", "name"), [("codex", "rules/sot-tui.rules"), ("copilot", "extensions/sot-tui/extension.mjs")]
-)
-def test_uninstall_removes_the_rules_and_extension_unless_the_user_changed_them(box, agent, name):
-    path = Path(box.env["HOME"], f".{agent}", name)
-    install = ("hooks", "install", "--agent", agent)
+def test_uninstall_removes_the_extension_unless_the_user_changed_it(box):
+    path = Path(box.env["HOME"], ".copilot/extensions/sot-tui/extension.mjs")
+    install = ("hooks", "install", "--agent", "copilot")
     assert box.run(*install)[0] == 0
-    assert path.exists() is (agent != "codex")  # rules need consent
-    assert box.run(*install, "--sandbox")[0] == 0
     text = path.read_text()
     assert f'["{COMMAND}"' in text
-    assert text.splitlines()[-1].startswith(("# ", "// "))
+    assert text.splitlines()[-1].startswith("// ")
     assert (box.run("hooks", "uninstall")[0], path.exists()) == (0, False)
-    box.run(*install, "--sandbox")
+    box.run(*install)
     path.write_text("mine\n" + text)
-    box.run(*install, "--sandbox")
+    box.run(*install)
     box.run("hooks", "uninstall")
     assert path.read_text() == "mine\n" + text

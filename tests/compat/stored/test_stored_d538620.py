@@ -151,11 +151,11 @@ def test_every_installed_hook_entry_is_still_recognized(whole_day):
         assert "sot-tui hook" not in output, words
 
 
-def test_commands_that_the_codex_rules_allow_still_exist(whole_day):
-    rules = (whole_day.home / ".codex/rules/sot-tui.rules").read_text()
-    (verbs,) = re.findall(r'pattern=\["sot-tui", (\[.*?\])', rules)
-    for verb in json.loads(verbs):
-        assert f"sot-tui {verb}" in whole_day.run(verb, "--help")
+def test_first_command_removes_the_codex_rules(whole_day):
+    rules = whole_day.home / ".codex/rules/sot-tui.rules"
+    assert rules.exists()
+    whole_day.run("list")
+    assert not rules.parent.exists()
 
 
 @pytest.mark.needs("node")
@@ -170,7 +170,7 @@ def test_removing_the_setup_leaves_only_the_files_of_the_user(whole_day):
     def list_files():
         return [path for name in folders for path in (whole_day.home / name).rglob("*") if path.is_file()]
 
-    assert whole_day.home / ".codex/rules/sot-tui.rules" in list_files()
+    assert whole_day.home / ".codex/hooks.json" in list_files()
     whole_day.run("setup", "--remove", "--yes")
     assert list_files() == []
     assert installed(whole_day, "claude") == [("Stop", None, "true own-hook")]

@@ -114,7 +114,7 @@ def test_removing_the_setup_leaves_only_the_files_of_the_user(midnight):
     def list_files():
         return [path for name in folders for path in (midnight.home / name).rglob("*") if path.is_file()]
 
-    assert midnight.home / ".codex/rules/sot-tui.rules" in list_files()
+    assert midnight.home / ".codex/hooks.json" in list_files()
     midnight.run("setup", "--remove", "--yes")
     assert list_files() == []
     assert installed(midnight, "claude") == [("Stop", None, "true own-hook")]

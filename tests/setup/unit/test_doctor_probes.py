@@ -182,9 +182,7 @@ def test_unusable_hooks_files_or_plugin_of_an_agent_are_each_reported(subject, m
     change = plan.changes[0]._replace(parts=(other_terminals.SetupComponent.HOOKS,))
     other_terminals.apply_setup_plan(subject.home, os.environ, plan._replace(changes=(change,), scripts=""))
     report = check()
-    assert [
-        text for text in ("sandbox of codex", "missing or out of date", "plugin does not run") if text not in report
-    ] == []
+    assert [text for text in ("missing or out of date", "plugin does not run") if text not in report] == []
     write(f"{target.folder}/skills")
     write(f"{claude.TABLE.config_folder(os.environ)}/settings.json", "{")
     write(f"{claude.TABLE.config_folder(os.environ)}/{plugin.INSTALL_FOLDER}/SKILL.md")

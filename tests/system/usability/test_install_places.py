@@ -161,16 +161,10 @@ def test_row_with_a_new_account_gets_hooks_unless_they_are_unwanted(run, monkeyp
 
 @pytest.mark.guard
 def test_remedy_is_named_if_the_sandbox_blocks_messages(run, monkeypatch):
-    step = "hooks install --sandbox"
-    assert step in run("hooks install --agent codex")[1]
-    assert step in run("doctor")[1]
     monkeypatch.setattr(os, "environ", {**os.environ, "CODEX_THREAD_ID": "1"})
     assert "sandbox" not in run("poll")[1]
     monkeypatch.setattr(os, "access", lambda _path, mode, **_: mode != os.W_OK)
-    assert "again with escalated permissions" in run("poll")[1]
-    run(step)
-    assert step not in run("doctor")[1]
-    assert "again, alone in its own call" in run("poll")[1]
+    assert "Run it again outside the sandbox" in run("poll")[1]
 
 
 @pytest.mark.parametrize("library", ["textual-6.1.0", "pyte-0.8.0", "rich-13.0.0"])

@@ -7,7 +7,6 @@ import pytest
 
 from sot_tui.agents import catalog
 from sot_tui.base import processes
-from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.caller import server_thread, terminal_self_files
 from tests.protocol.unit.caller.joining_session import others, session
 
@@ -35,11 +34,9 @@ def under_server(session, monkeypatch):
 @pytest.mark.parametrize(("thread", "has_file"), [("0199a213-81c0-7800-8aa1-bbab2a035a53", True), ("../../x", False)])
 def test_thread_run_by_the_shared_server_inherits_no_address(under_server, thread, has_file):
     environ = under_server.environ | {CODEX.session_variable: thread, "SOT_WORKSPACE_ID": "api", "SOT_COMM_NAME": "h"}
-    under_server.write_self_file("", Path(CODEX.config_folder(environ), CODEX.sandbox_rules))
     server_thread.prepare_subcommand_environment(under_server.home, environ, "join")
     assert not environ.keys() & {"SOT_WORKSPACE_ID", "SOT_COMM_NAME"}
     assert ("SOT_COMM_SELF_FILE" in environ) == has_file
-    assert environ[NO_PROGRAMS_VARIABLE]
 
 
 def test_thread_does_not_use_the_address_of_the_servers_terminal(under_server):
