@@ -26,6 +26,13 @@ def get_item(payload: object) -> dict[str, Any]:
     return item if get_nested_value(payload, "type") == "item_completed" and isinstance(item, dict) else {}
 
 
+def get_tool_name(call: object) -> str:
+    """Return the tool of a call's own record. An MCP server's tool is named as in Claude Code: `mcp__server__tool`."""
+    namespace = get_nested_text(call, "namespace")
+    name = get_nested_text(call, "name")
+    return f"{namespace}__{name}" if namespace.startswith("mcp__") else name
+
+
 def is_script_step(item: dict[str, Any]) -> bool:
     """Return whether a script made this call. Any other call has records of its own."""
     return get_nested_text(item, "id").startswith("exec-")

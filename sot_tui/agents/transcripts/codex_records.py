@@ -49,7 +49,8 @@ def _parse_codex_record_events(record: dict[str, Any]) -> Iterator[events.Event]
     elif role == "assistant":
         yield events.ASSISTANT, tags.strip_tags("\n".join(extract_message_texts(payload.get("content"))))
     elif kind == "function_call_output":
-        yield from events.mail_events_from_tool_output(get_str(payload, "output").partition("Output:\n")[2].strip())
+        output = "\n".join(extract_message_texts(payload.get("output")))
+        yield from events.mail_events_from_tool_output(output.partition("Output:\n")[2].strip())
     elif codex_items.is_script_step(item) and "aggregated_output" in item:
         yield from events.mail_events_from_tool_output(get_str(item, "aggregated_output").strip())
     elif kind == "task_complete" and not payload.get("error"):

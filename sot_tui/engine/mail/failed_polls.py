@@ -6,10 +6,10 @@ import re
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.transcripts.reading import logs
-from sot_tui.agents.transcripts.reading.entries import CALL, NOTE, RAN, RESULT, USED
+from sot_tui.agents.transcripts.reading.entries import CALL, NOTE, RAN, RESULT
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.text import sanitize_line
-from sot_tui.history.agent_log import find_transcript
+from sot_tui.fleet.queries.agent_log import find_transcript
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
 
 ERROR_CHARS = 300
-_POLL = re.compile(r"\bsot-tui'? poll\b|\bcomm-poll\.sh\b|\bmcp__sot__poll\b")
+_POLL = re.compile(r"\bsot-tui'? poll\b|\bcomm-poll\.sh\b")
 _EXIT_CODE = re.compile(r"\AExit code \d+\s+(?=\S)")
 """Claude Code puts this before the output of a failed command."""
 
@@ -44,7 +44,7 @@ def _find_last_poll_error(entries: Iterable[TranscriptEntry]) -> str | None:
     poll_ids = set()
     error = None
     for entry in entries:
-        if entry.kind == CALL and entry.verb in {RAN, USED} and _POLL.search(entry.text):
+        if entry.kind == CALL and entry.verb == RAN and _POLL.search(entry.text):
             poll_ids.add(entry.id)
         elif entry.kind == RESULT and entry.id in poll_ids:
             error = entry.text if entry.failed else None

@@ -4,7 +4,12 @@ from __future__ import annotations
 
 import json
 
-from sot_tui.agents.transcripts.summaries.wording import extract_question, extract_shell_command, list_patched_files
+from sot_tui.agents.transcripts.summaries.wording import (
+    extract_question,
+    extract_shell_command,
+    list_patched_files,
+    spell_talk_call,
+)
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -163,6 +168,8 @@ def truncate_middle(text: str, limit: int) -> str:
 
 def build_tool_call_entry(call_id: str, tool: str, arguments: object) -> TranscriptEntry:
     """Build the entry for a tool call, with a verb such as "Ran" and a subject such as the command."""
+    if talk := spell_talk_call(tool, arguments):
+        return TranscriptEntry(CALL, talk, id=call_id, verb=RAN)
     verb = _VERB_OF_TOOL.get(tool.lower(), USED)
     subject = _summarize_tool_arguments(arguments)
     if files := list_patched_files(tool, arguments):

@@ -36,6 +36,8 @@ _EXIT_CODE = re.compile(r"^(?:Process exited with code|Exit code:) [1-9]", re.MU
 """A line that reports a failed command, such as `Exit code: 1`."""
 _NOT_RUN = r"(?:aborted|rejected) by user|The user refused this|^approval policy is |^\w+ failed\b"
 """Codex's words for a call that it did not run to its end, such as `exec_command failed`."""
+_MCP_HEADER = re.compile(r"Wall time: \S+ seconds\n")
+"""All that precedes the output of an MCP tool. Only the call's item tells whether it has failed."""
 _STOPPED = re.compile(
     r"The user doesn't want to proceed.*was stopped while running|(?:Wall time: .*\n)?aborted by user"
 )
@@ -133,7 +135,7 @@ def parse_codex_record(record: Record) -> Iterator[TranscriptEntry]:
 
 
 def _parse_codex_call(call_id: str, call: object) -> Iterator[TranscriptEntry]:
-    tool = get_nested_text(call, "name")
+    tool = codex_items.get_tool_name(call)
     if tool in codex_items.SCRIPT_TOOLS | codex_items.ASKING_TOOLS:
         return  # their items tell what was done or said
     arguments = parse_json_object(_join_message_texts(get_nested_value(call, "arguments")).encode("utf-8", "replace"))
@@ -148,7 +150,7 @@ def _parse_codex_output(call_id: str, text: str) -> Iterator[TranscriptEntry]:
         error = output.rpartition("Script error:")[2].strip()
         if not _REFUSED.match(error):  # the user's refusal does have an item
             yield TranscriptEntry(NOTE, truncate_middle(error, TOOL_CHARS), failed=True)
-    elif not header.startswith("Script "):
+    elif not (header.startswith("Script ") or _MCP_HEADER.fullmatch(header)):
         failed = bool(_EXIT_CODE.search(header) if separator else re.search(_NOT_RUN, header))
         yield from _build_tool_result_entries(call_id, output.strip() if separator else header, failed=failed)
 
@@ -163,7 +165,7 @@ def _parse_codex_item(item: Record) -> Iterator[TranscriptEntry]:
     if item.get("status") == "declined":
         # The output that follows may say only "aborted by user", as it does for a command stopped while running.
         yield TranscriptEntry(RESULT, "", id=item_id, verb=REFUSED, failed=True)
-    elif is_step:
+    elif is_step or item.get("type") == "McpToolCall":
         outputs = (
             *map(item.get, ("aggregated_output", "stderr", "stdout")),
             get_nested_value(item, "result", "content"),

@@ -6,6 +6,7 @@ import os
 import re
 
 from sot_tui.agents.sessions.session import get_nested_text, get_nested_value, parse_json_object
+from sot_tui.agents.talk import tools
 
 LINE_CHARS = 300
 TITLE_CHARS = 80
@@ -70,11 +71,13 @@ def describe_tool_call(tool: str, arguments: object, default_verb: str = "Using"
     question = extract_question(arguments)
     if question:
         return f"Asking: {question}"
+    if talk := spell_talk_call(tool, arguments):
+        return to_one_line(f"Running {talk}")
     command = extract_shell_command(arguments)
     if patched := list_patched_files(tool, arguments):
         return to_one_line(f"Editing {os.path.basename(patched[0])}")
-    for verb, tools, keys in _VERBS:
-        if tool.lower() in tools.split():
+    for verb, names, keys in _VERBS:
+        if tool.lower() in names.split():
             values = (get_nested_text(arguments, key) for key in keys.split())
             subject = command or next((value for value in values if value), "")
             if subject:
@@ -82,6 +85,21 @@ def describe_tool_call(tool: str, arguments: object, default_verb: str = "Using"
                 return to_one_line(f"{verb} {os.path.basename(subject) if is_path else subject}")
     # Any other tool is shown by name. An MCP tool's name has the form `mcp__server__tool`.
     return to_one_line(f"{default_verb} {tool.removeprefix('mcp__').replace('__', ' ')}") if tool else ""
+
+
+def spell_talk_call(tool: str, arguments: object) -> str:
+    """Return a call of one of our tools as the command that it stands for, or "" for any other tool."""
+    verb = tool.removeprefix(tools.CLAUDE_PREFIX)
+    if verb == tool or verb not in tools.TOOLS:
+        return ""
+    words = ["sot-tui", verb]
+    for parameter in tools.TOOLS[verb].parameters:
+        value = get_nested_value(arguments, parameter.name)
+        for text in value if isinstance(value, list) else [value]:
+            if text and isinstance(text, str):
+                # It is only shown, and a shell's quoting would make an apostrophe hard to read.
+                words += (parameter.option, text if text.split() == [text] else f"'{text}'")
+    return " ".join(filter(None, words))
 
 
 def list_patched_files(tool: str, arguments: object) -> list[str]:
