@@ -49,7 +49,13 @@ class SentAnswer(NamedTuple):
 
 
 def send_reply_to_mail_question(
-    home: CommHome, environ: Mapping[str, str], repo: str, question: AgentToAgentQuestion, reply: QuestionReply
+    home: CommHome,
+    environ: Mapping[str, str],
+    repo: str,
+    question: AgentToAgentQuestion,
+    reply: QuestionReply,
+    *,
+    is_prompt_copy: bool = False,
 ) -> SentAnswer:
     """Send `reply` to whoever asked `question`, and return what was sent.
 
@@ -67,7 +73,13 @@ def send_reply_to_mail_question(
         if effective_reply is None or effective_reply.kind not in final_kinds:
             effective_reply = reply
             sent = routes.send_message(
-                home, question.to, repo, question.asker, reply.format_body(question), environ=environ
+                home,
+                question.to,
+                repo,
+                question.asker,
+                reply.format_body(question),
+                is_prompt_copy=is_prompt_copy,
+                environ=environ,
             )
             if isinstance(sent, routes.SendFailure):
                 raise ReplyNotDelivered(f"{sent.message}; question {question.id} stays open")

@@ -60,7 +60,7 @@ class _OutgoingMessage(NamedTuple):
     broadcast: bool
 
 
-def send_message(
+def send_message(  # noqa: PLR0913  (the frame has five fields, and two kinds of copy)
     home: CommHome,
     sender: str,
     repo: str,
@@ -68,11 +68,12 @@ def send_message(
     msg: str,
     *,
     broadcast: bool = False,
+    is_prompt_copy: bool = False,
     environ: Mapping[str, str] = os.environ,
 ) -> SendSuccess | SendFailure:
     """Send `msg` from the verified handle `sender` to the address `to`.
 
-    `broadcast` marks it as a broadcast copy.
+    `broadcast` marks it as a broadcast copy. A prompt's copy is not mail, unless a daemon has to file it.
 
     Raises UsageError if an environment variable for the lock timeout or liveness is invalid.
     """
@@ -94,8 +95,9 @@ def send_message(
     if manager is None:
         # A lock taken here would not keep the hub's writers out (RT1-20).
         return _send_via_daemon(home, environ, message, listed=True)
+    addressee = frames.PROMPT_COPY if is_prompt_copy else to
     # An empty recipient marks a broadcast copy.
-    line = frames.encode_frame(sender, "" if broadcast else to, repo, msg, format_timestamp(home.clock.now()))
+    line = frames.encode_frame(sender, "" if broadcast else addressee, repo, msg, format_timestamp(home.clock.now()))
     outcome = inbox.append_lines(home, to, line, manager)
     note = inbox.format_removed_partial_line_note(to, outcome)
     if isinstance(outcome, inbox.AppendFailed):

@@ -17,6 +17,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from typing import Any
 
+PROMPT_COPY = "(prompt)"
+"""The `to` of an answer that the inbox's owner has got as a prompt. It is kept for the thread and for `wait`."""
 _SURROGATE = re.compile("[\ud800-\udfff]")
 
 
@@ -63,9 +65,9 @@ def parse_inbox_line(line: bytes) -> ParsedInboxMessage | None:
 
 
 def format_message_for_poll(line: bytes) -> bytes | None:
-    """Format an inbox line as `poll` prints it, ending in one newline. Return None if the line is not a message."""
+    """Format an inbox line as `poll` prints it, ending in one newline. Return None if the line is not mail."""
     message = parse_inbox_line(line)
-    if message is None:
+    if message is None or message.to == PROMPT_COPY:
         return None
     text = f"[{message.ts}] [{message.sender}:{message.repo}] {message.msg}"
     return encode_utf8(text.rstrip("\n")) + b"\n"

@@ -163,7 +163,7 @@ def find_reply(home: CommHome, question: AgentToAgentQuestion) -> QuestionReply 
     by_kind = {}
     for entry in _search_inbox_newest_first(home, question.asker, question.id.encode()):
         frame = frames.parse_inbox_line(entry.line)
-        if frame is None or (frame.sender, frame.to) != (question.to, question.asker):
+        if frame is None or frame.sender != question.to or frame.to not in {question.asker, frames.PROMPT_COPY}:
             continue
         head = re.match(rf"\[({ANSWER}|{UNANSWERED}) {question.id}( [1-9])?\] ", frame.msg)
         if head:

@@ -12,9 +12,18 @@ from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.base.clock import is_last_seen_recent
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.fleet import agent_keys, async_questions
-from sot_tui.fleet.evidence import NO_ENTRY, NO_SESSION, AgentStateInputs, Moment, derive_agent_state, derive_task_state
+from sot_tui.fleet.evidence import (
+    NO_ENTRY,
+    NO_SESSION,
+    AgentStateInputs,
+    AwaitedAnswer,
+    Moment,
+    derive_agent_state,
+    derive_task_state,
+)
 from sot_tui.fleet.terminals import agent_kind_in_terminal, describe_how_program_ended
 from sot_tui.fleet.turns.values import NO_TURN, AgentTurn
+from sot_tui.fleet.values.mail import MAIL_SECS
 from sot_tui.fleet.values.requests import KEYS, NON_BLOCKING
 from sot_tui.fleet.values.states import State
 from sot_tui.fleet.values.terminals import RowSnapshot
@@ -27,7 +36,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.lifecycle.records import StartedTask
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
-    from sot_tui.fleet.values.mail import InboxSummary
+    from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
     from sot_tui.fleet.values.prompts import PromptQueue
     from sot_tui.fleet.values.registry import RegistryEntry
     from sot_tui.fleet.values.requests import PendingAgentRequest
@@ -82,6 +91,8 @@ class _AgentParts(NamedTuple):
     """The rejection of a task whose work this one still builds on."""
     recorded_turn: AgentTurn = NO_TURN
     """The agent may have gone on since, so use `get_turn`."""
+    asked_peers: tuple[tuple[PeerQuestion, float], ...] = ()
+    """Its open questions to agents that have not ended, each with the time at which that one's heartbeat expires."""
 
 
 class AgentView(_AgentParts):
@@ -239,6 +250,11 @@ class AgentView(_AgentParts):
         return session is not None and not session.channel and agent_keys.is_queue_tied_to_process(self.queue_key)
 
     @property
+    def takes_answer_as_prompt(self) -> bool:
+        """If not, the user's answer to its question goes to its inbox."""
+        return self.accepts_prompts and not (self.lacks_our_hooks or self.end_reason)
+
+    @property
     def requests(self) -> list[PendingAgentRequest]:
         """`all_requests` without the permissions that sot-tui answers by pressing keys in its terminal."""
         return [
@@ -356,7 +372,22 @@ def _collect_evidence(agent: AgentView) -> AgentStateInputs:
         row.started_at,
         row.stop_reason,
         session.report_line if agent.session else row.answer_end,
+        _list_awaited_answers(agent, session),
     )
+
+
+def _list_awaited_answers(agent: AgentView, session: Session) -> tuple[AwaitedAnswer, ...]:
+    if agent.task:  # a planned task waits by its phase
+        return ()
+    answers = [
+        AwaitedAnswer(f"for @{question.to}: {question.title}", question.since, until)
+        for question, until in agent.asked_peers
+        if question.is_awaited_after(session.prompted_at)
+    ]
+    replied_at = agent.mail.replied_at
+    if replied_at:  # or it would be announced as finished just before the reply wakes it
+        answers.append(AwaitedAnswer("to read a reply", replied_at, replied_at + MAIL_SECS))
+    return tuple(answers)
 
 
 def _can_report_finished_turns(row: RowSnapshot, session: Session) -> bool:

@@ -3,8 +3,9 @@
 These cases are tried in order: the process has ended; a dialog is open; the turn failed; the agent is working; the turn
 was interrupted; the turn has ended (the registry entry or the answer's report line may add detail); only the registry
 entry has a state; the program is a shell; nothing is known. A failure or dialog caused by a usage limit gives the state
-`limited`. An open question gives `blocked`, even if the agent works on. A registered agent with no recent heartbeat is
-`stale`, unless it was just started, or its session or terminal provides evidence. No state defaults to idle.
+`limited`. An open question gives `blocked`, even if the agent works on. One to another agent gives `waiting` once the
+turn has ended. A registered agent with no recent heartbeat is `stale`, unless it was just started, or its session or
+terminal provides evidence. No state defaults to idle.
 
 When sources disagree, status reports that the agent sends to its terminal win, then its session files, then the text on
 its screen. No I/O: the current time is an argument.
@@ -33,7 +34,7 @@ from sot_tui.agents.report import (
 from sot_tui.agents.sessions.handle_links import QUESTION_CHARS, HandleSessionLink
 from sot_tui.agents.sessions.session import BY_SERVER, Session
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
-from sot_tui.agents.talk.message_verbs import may_need_no_question
+from sot_tui.agents.talk.poll_command import may_need_no_question
 from sot_tui.agents.transcripts.summaries import endings
 from sot_tui.base.clock import CLOCK_SLACK_SECS, is_last_seen_recent, parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
@@ -86,6 +87,15 @@ _DIALOG_SUMMARIES = {"permission": "asks for a permission", "question": "asks a 
 _RETRY_SUMMARIES = {NO_NETWORK: "Waiting for the network", RETRYING: "Retrying a failed request"}
 
 
+class AwaitedAnswer(NamedTuple):
+    """An answer from another agent that will give this one its next turn."""
+
+    summary: str
+    since: float
+    until: float
+    """When it stops counting, for example because the other agent's last heartbeat expires."""
+
+
 class AgentStateInputs(NamedTuple):
     """All inputs from which one agent's state is derived."""
 
@@ -128,6 +138,7 @@ class AgentStateInputs(NamedTuple):
     """Why sot-tui stopped the agent's turn; empty if it did not."""
     report_line: str = ""
     """As in `Session`. For an agent without a log, the end of the answer on its screen."""
+    awaited_answers: tuple[AwaitedAnswer, ...] = ()
 
     @property
     def is_entry_outdated(self) -> bool:
@@ -353,6 +364,8 @@ def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> Derive
     is_stopped_by_us = bool(evidence.stop_reason) and not evidence.ended
     if is_stopped_by_us and not evidence.report.is_blocked:
         verdict = DerivedAgentState(State.INTERRUPTED, evidence.stop_reason, PROCESS, evidence.interrupted)
+    if verdict.state in {State.DONE, State.IDLE}:
+        verdict = _derive_wait_for_answer(evidence, verdict, moment) or verdict
     can_wait_for_answer = not evidence.ended and not evidence.is_user
     if not evidence.open_questions or not can_wait_for_answer:
         return verdict
@@ -360,6 +373,15 @@ def _derive_reported_state(evidence: AgentStateInputs, moment: Moment) -> Derive
         return verdict
     question = evidence.open_questions[0]
     return DerivedAgentState(State.BLOCKED, question.title, question.channel, question.since or None)
+
+
+def _derive_wait_for_answer(
+    evidence: AgentStateInputs, verdict: DerivedAgentState, moment: Moment
+) -> DerivedAgentState | None:
+    for answer in evidence.awaited_answers:
+        if not moment.has_reached(answer.until):
+            return DerivedAgentState(State.WAITING, answer.summary, verdict.source, answer.since)
+    return None
 
 
 def _derive_state_of_turn(evidence: AgentStateInputs, moment: Moment) -> DerivedAgentState:

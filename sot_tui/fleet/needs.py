@@ -9,7 +9,7 @@ import os
 import re
 
 from sot_tui.agents.channels.effects import CHOICE, classify_option_effect_by_label
-from sot_tui.agents.channels.request_form import QUESTION
+from sot_tui.agents.channels.request_form import OWN_WORDS, QUESTION
 from sot_tui.base.clock import format_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
@@ -21,13 +21,14 @@ from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import AttentionReason, collect_attention_items
 from sot_tui.fleet.status.display import build_display_status
 from sot_tui.fleet.terminals import get_terminal_program_name
-from sot_tui.fleet.values.requests import MAIL, NON_BLOCKING, PendingAgentRequest
+from sot_tui.fleet.values.requests import MAIL, NON_BLOCKING, PROMPT, PendingAgentRequest
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
     from sot_tui.fleet.agent_view import AgentView
+    from sot_tui.fleet.status.attention import AttentionItem
     from sot_tui.fleet.values.fleet import Fleet
 
 TERMINAL = ""
@@ -42,6 +43,20 @@ UNLISTED_SECS = 86400
 def make_attention_item_id(*facts: object) -> str:
     """Return a short id for an item that awaits the user. It is a hash, so it is stable across engine restarts."""
     return short_hash(ascii(facts))[:8]
+
+
+def identify_need(need: AttentionItem) -> str:
+    """Return the id of a need that has no request."""
+    facts = (need.agent.wire_key, need.why.name, need.since) if need.agent else ("", need.why.name, None)
+    return make_attention_item_id(*facts)
+
+
+def is_answered_by_prompt(need: AttentionItem, now: float) -> bool:
+    """Return whether a need is the question with which an agent has ended its turn, and a prompt can answer it."""
+    agent = need.agent
+    if agent is None or need.why is not AttentionReason.BLOCKED:
+        return False
+    return agent.status(now).fact == "question" and agent.takes_answer_as_prompt
 
 
 def get_request_command_or_file(command: str, paths: Sequence[str]) -> str:
@@ -69,14 +84,12 @@ def list_items_needing_user(
         # A need without a request, such as a finished turn, is listed as a request that has no answers.
         if not requests and not (agent and agent.status(now).source in NON_BLOCKING):
             summary = (build_display_status(fleet, agent, now).summary if agent else "") or need.why.value
-            facts = (agent.wire_key, need.why.name, need.since) if agent else ("", need.why.name, None)
-            need_id = make_attention_item_id(*facts)
             check = get_current_check(agent, now) if agent else None
             task = get_task_status(fleet, agent, now) if agent else None
             is_warning = check is not None and needs_a_look(check, task)
             lines = (summary, describe_check_in_full(check, task)) if check and is_warning else (summary,)
             plain = PendingAgentRequest(
-                need_id,
+                identify_need(need),
                 session="",
                 channel="",
                 since=need.since or 0.0,
@@ -85,6 +98,8 @@ def list_items_needing_user(
                 lines=lines,
                 options=(),
             )
+            if is_answered_by_prompt(need, now):
+                plain = plain._replace(channel=PROMPT, free_text_meaning=OWN_WORDS)
             requests = [dialog or plain]
         if agent:
             requests += agent.open_questions

@@ -9,13 +9,14 @@ from __future__ import annotations
 from itertools import compress, count
 from operator import attrgetter, is_not
 
+from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.fleet import agent_keys
 from sot_tui.fleet.agent_view import AgentView
 from sot_tui.fleet.evidence import NO_ENTRY, NO_LINK
 from sot_tui.fleet.lifecycle.records import StartedTask, identify_list
 from sot_tui.fleet.planned.values import STARTING_NOTE, PlannedTask
-from sot_tui.fleet.terminals import ACTIVE_PHASES
+from sot_tui.fleet.terminals import ACTIVE_PHASES, describe_how_program_ended
 from sot_tui.fleet.turns.values import NO_TURN
 from sot_tui.fleet.values.prompts import NO_QUEUE
 from sot_tui.fleet.values.registry import RegistryEntry
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
     from sot_tui.base.git.check import WorkCheck
     from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.fleet.values.mail import PeerQuestion
     from sot_tui.fleet.values.requests import PendingAgentRequest
     from sot_tui.fleet.values.terminals import RowSnapshot
 
@@ -82,6 +84,23 @@ def _with_kept_answer(session: Session | None, check: WorkCheck) -> Session | No
     return session
 
 
+def _find_asked_peers(fleet: Fleet) -> dict[str, list[tuple[PeerQuestion, float]]]:
+    """Return `AgentView.asked_peers`, by the asker's address."""
+    by_asker: dict[str, list[tuple[PeerQuestion, float]]] = {}
+    for address, mail in fleet.mail.items():
+        if not mail.asked:
+            continue
+        peer = fleet.registry_entries.get(address, NO_ENTRY)
+        row = fleet.rows.get(peer.workspace_id)
+        has_exited = describe_how_program_ended(row) and not (row and row.last_session)
+        if has_exited or fleet.session_links.get(address, NO_LINK).gone:
+            continue
+        live_until = (parse_timestamp(peer.last_seen) or 0.0) + fleet.live_secs
+        for question in mail.asked:
+            by_asker.setdefault(question.asker, []).append((question, live_until))
+    return by_asker
+
+
 class Roster:
     """One machine's agents: the registered ones, then the other terminals, then the other sessions.
 
@@ -107,6 +126,7 @@ class Roster:
         for question in fleet.get_mail(fleet.operator).questions:
             asker = question.session if question.session in fleet.registry_entries else fleet.operator
             self._questions[asker] = (*self._questions.get(asker, ()), question)
+        self._asked_peers = _find_asked_peers(fleet)
         self._starting = {task.folder: task for task in fleet.planned_tasks.values() if task.note == STARTING_NOTE}
         self._add_agents(earlier, is_rest_same=is_rest_same)
         self.planned = [
@@ -192,7 +212,7 @@ class Roster:
         for position in compress(count(), map(is_not, entries, before.values(), strict=False)):
             agent = self._agents[position]
             entry = entries[position]
-            if _read_place(entry) != _read_place(agent.entry):
+            if _read_place(entry) != _read_place(agent.entry) or agent.mail.asked:  # its askers follow its heartbeat
                 return False
             if entry != agent.entry:
                 agent = agent._replace(entry=entry)
@@ -233,6 +253,8 @@ class Roster:
         if earlier.mail != self._fleet.get_mail(key) or earlier.recorded_turn != self._fleet.turns.get(key, NO_TURN):
             return False
         if earlier.row or earlier.session or earlier.mailed_questions or key in self._questions:
+            return False
+        if earlier.asked_peers or key in self._asked_peers:
             return False
         return not (self._fleet.sessions and self._find_session(key, entry))
 
@@ -276,6 +298,8 @@ class Roster:
             queue,
             NO_PULL_REQUEST,
         )
+        if key in self._asked_peers:
+            agent = agent._replace(asked_peers=tuple(self._asked_peers[key]))
         if agent.id in fleet.turns:
             agent = agent._replace(recorded_turn=fleet.turns[agent.id])
         if agent.id in fleet.checks:

@@ -79,7 +79,7 @@ def _print_messages(home: CommHome, handle: str, batch: inbox.UnreadMessageBatch
     )
     if pages and not poll_pages.fits_on_page(b"".join(entries), max_bytes) and _is_run_by_agent(home):
         return _print_next_page_of_messages(home, handle, batch, entries, max_bytes)
-    write_stdout(b"".join(entries))
+    write_stdout(b"".join(entries) or b"No new messages.\n")
     if operators.is_operator_handle(home, handle):
         from sot_tui.fleet import unopened_mail  # noqa: PLC0415  (only needed for the user's own inbox)
 

@@ -22,9 +22,9 @@ from tests.team.test_mail_phases import decided
 QUESTION = "SITREP-QUESTION: I need the key"
 
 
-def take_turn(prompt, answer, after=EMPTY, command="true"):
+def take_turn(prompt, answer, after=EMPTY):
     summary = after.with_turn_started(1.0).with_user_message([prompt])
-    summary = summary.with_tool_call("1", "Bash", {"command": command}, 1.0)
+    summary = summary.with_tool_call("1", "Bash", {"command": "true"}, 1.0)
     return summary.with_assistant_message(answer, 2.0).with_turn_finished(2.0)
 
 
@@ -116,11 +116,6 @@ def test_only_a_prompt_clears_a_question(question):
         assert summary.ending == question
     assert take_turn(WAKE_LINE, "SITREP-QUESTION: two keys", summary).ending == "SITREP-QUESTION: two keys"
     assert take_turn("The key is 7", "SITREP: done", summary).ending == "SITREP: done"
-
-
-def test_question_that_was_asked_by_mail_is_answered_by_mail():
-    summary = take_turn("Add rates", "Which key?", command="sot-tui ask @operator 'Which key?'")
-    assert take_turn(WAKE_LINE, "SITREP: done", summary).ending == "SITREP: done"
 
 
 def test_check_remembers_a_question_that_is_too_far_back_in_the_log():

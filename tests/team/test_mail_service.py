@@ -13,10 +13,10 @@ from sot_tui.engine.lifecycle import exchanges, task_mail
 from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.planned.places import RESERVATION_SECS, Places
 from sot_tui.fleet.lifecycle.phases import Cause, Phase
-from sot_tui.fleet.lifecycle.waits import MAIL_SECS, NO_PLACE
+from sot_tui.fleet.lifecycle.waits import NO_PLACE
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.roster import get_roster
-from sot_tui.fleet.values.mail import InboxSummary, MailNoticeFailure
+from sot_tui.fleet.values.mail import MAIL_SECS, InboxSummary, MailNoticeFailure
 from tests.lifecycle.test_waits import add_sibling, make_night, read
 from tests.planned.stand_ins import NOW, ROW, engine, make_task
 from tests.team.test_mail_phases import RESTING, unread

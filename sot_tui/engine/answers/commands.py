@@ -37,6 +37,7 @@ async def _answer_agent_request(context: CommandContext, command: answers.Answer
         await context.get(PendingRequests).answer(command)
         or await async_questions.answer_async_question(core, context.get(create_session_watcher), command)
         or await mail_questions.answer_mail_question(core, context.get(create_mail_service), command)
+        or await mail_questions.answer_reported_question(core, command)
         or await screen_dialogs.answer_dialog_by_typing_keys(
             terminals.dialogs, terminals.require_rows(), core.fleet, core.home.clock.now(), command
         )

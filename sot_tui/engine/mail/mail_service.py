@@ -358,6 +358,9 @@ def parse_message(
         repo = ""
         timestamp = ""
     else:
+        if frame.to == frames.PROMPT_COPY:
+            frame = frame._replace(to=inbox)
+            read = True
         text = frame.msg
         kind = classify_message(frame, inbox)
         sender = frame.sender

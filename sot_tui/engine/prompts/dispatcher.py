@@ -173,16 +173,22 @@ class PromptDispatcher:
         return await self.accept(command, wait=wait, first=ignores_limit, continuation=continuation)
 
     async def accept(
-        self, command: SendPrompt, *, wait: bool = False, first: bool = False, continuation: Continuation | None = None
+        self,
+        command: SendPrompt,
+        *,
+        wait: bool = False,
+        first: bool = False,
+        is_answer: bool = False,
+        continuation: Continuation | None = None,
     ) -> SendPromptResult:
         """Queue a prompt for an agent and, with `wait`, wait briefly for its delivery.
 
-        With `first` or a `continuation`, it goes ahead of the other prompts and is delivered even if the queue is
-        paused. With `first`, it does not wait for a usage limit either.
+        With `first`, `is_answer` or a `continuation`, it goes ahead of the other prompts and is delivered even if the
+        queue is paused. With `first`, it does not wait for a usage limit either.
         """
         try:
             await self._require_queues_available()
-            return await self._enqueue_prompt(command, continuation, wait=wait, first=first)
+            return await self._enqueue_prompt(command, continuation, wait=wait, first=first, is_answer=is_answer)
         except RefusedError as refused:
             return command.build_refusal(refused.message)
 
@@ -203,7 +209,7 @@ class PromptDispatcher:
             raise RefusedError("the queues are not available; sot-tui doctor says why")
 
     async def _enqueue_prompt(
-        self, command: SendPrompt, continuation: Continuation | None, *, wait: bool, first: bool
+        self, command: SendPrompt, continuation: Continuation | None, *, wait: bool, first: bool, is_answer: bool
     ) -> SendPromptResult:
         """Queue a prompt and, with `wait`, wait briefly for its delivery. Raises RefusedError if it is refused."""
         if not re.fullmatch(r"[\w-]{0,64}", command.id, re.ASCII):
@@ -219,7 +225,7 @@ class PromptDispatcher:
         await self._discard_replaced_agent_queue(key, owner)
         runner = self._get_or_create_queue_runner(key)
         continues = first or continuation is not None
-        if continues:
+        if continues or is_answer:
             skips_pause = True
         elif command.when.kind:  # a prompt with a start condition is for later, so it is no answer to a stopped turn
             skips_pause = False

@@ -109,7 +109,8 @@ def decide_agent_phase(fleet: Fleet, agent: AgentView, now: float) -> TaskStatus
     if facts.wait and facts.wait.cause is Cause.WAIT:
         facts = facts._replace(can_wait_end=not agent.end_reason and _can_anything_move(fleet, agent, now))
     elif facts.wait and facts.wait.cause is Cause.ANSWER:
-        facts = facts._replace(can_wait_end=not agent.end_reason and _can_answer_come(fleet, agent, now))
+        can_answer_come = not agent.task or _can_answer_come(fleet, agent, now)
+        facts = facts._replace(can_wait_end=not agent.end_reason and can_answer_come)
     return decide_phase(facts)
 
 
@@ -141,7 +142,8 @@ def _can_answer_come(fleet: Fleet, asker: AgentView, now: float) -> bool:
         wait = waits.find_wait(fleet, agent, now)
         if wait and wait.cause is Cause.WAIT and _can_anything_move(fleet, agent, now):
             return True
-        asked = (get_roster(fleet).at_address(question.to) for question in waits.list_awaited_questions(fleet, agent))
+        awaited = waits.list_awaited_questions(fleet, agent, now)
+        asked = (get_roster(fleet).at_address(question.to) for question in awaited)
         chain += {other for other in asked if other not in chain}
     return False
 

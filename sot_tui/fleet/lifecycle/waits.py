@@ -17,14 +17,13 @@ from sot_tui.fleet.lifecycle.phases import Cause
 from sot_tui.fleet.status.peer_mail import group_questions_by_asker
 from sot_tui.fleet.turns.last_turn import get_turn
 from sot_tui.fleet.usage import format_local_time
+from sot_tui.fleet.values.mail import MAIL_SECS
 
 if TYPE_CHECKING:
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values.fleet import Fleet
     from sot_tui.fleet.values.mail import PeerQuestion
 
-MAIL_SECS = 60.0
-"""How long new mail is expected to start a turn. After that it is only shown as unread."""
 WAKE_UP_SECS = 120.0
 """How late an agent's own timer may fire."""
 NO_PLACE = "it waits for a free place"
@@ -40,7 +39,7 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
         return Finding(Cause.WAKE_UP, f"at {format_local_time(session.wakes_at, now)}", session.finished)
     if sent_at := _find_waking_mail(fleet, agent, now):
         return Finding(Cause.MAIL, "once it has a place" if needs_place_for_mail(fleet, agent) else "", sent_at)
-    if asked := list_awaited_questions(fleet, agent):
+    if asked := list_awaited_questions(fleet, agent, now):
         return Finding(Cause.ANSWER, f"@{asked[0].to}: {asked[0].title}", asked[0].since)
     # The registry keeps a wait when its agent ends, and also when the user prompts it to go on.
     declared = None if agent.evidence.is_entry_outdated else agent.entry.waiting
@@ -60,12 +59,13 @@ def needs_place_for_mail(fleet: Fleet, agent: AgentView) -> bool:
     return agent.is_resting or (hold is not None and hold.reason == NO_PLACE)
 
 
-def list_awaited_questions(fleet: Fleet, agent: AgentView) -> list[PeerQuestion]:
-    """Return a planned task's open questions to other agents. A later prompt has told it to go on without them."""
-    if not (agent.task and agent.address):
-        return []
-    prompted_at = int(agent.evidence.session.prompted_at)  # the time of a message has whole seconds
-    return [one for one in group_questions_by_asker(fleet.mail).get(agent.address, ()) if one.since >= prompted_at]
+def list_awaited_questions(fleet: Fleet, agent: AgentView, now: float) -> list[PeerQuestion]:
+    """Return an agent's open questions to others. Only a planned task still waits for one that is no longer live."""
+    if agent.task:
+        asked = group_questions_by_asker(fleet.mail).get(agent.address, [])
+    else:
+        asked = [question for question, live_until in agent.asked_peers if now < live_until]
+    return [question for question in asked if question.is_awaited_after(agent.evidence.session.prompted_at)]
 
 
 def _find_waking_mail(fleet: Fleet, agent: AgentView, now: float) -> float:

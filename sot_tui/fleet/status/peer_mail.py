@@ -15,6 +15,7 @@ from sot_tui.fleet.values.mail import PeerQuestion
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from sot_tui.comm.frames import ParsedInboxMessage
     from sot_tui.comm.home import CommHome
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.values.mail import InboxSummary
@@ -27,7 +28,11 @@ def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSumm
     from sot_tui.comm import questions  # noqa: PLC0415  (not needed for the first frame)
 
     if mail.unread:
-        mail = mail._replace(newest_at=_read_newest_time(home, handle) or parse_timestamp(mail.oldest) or 0.0)
+        newest = _read_newest_message(home, handle)
+        sent_at = parse_timestamp(newest.ts if newest else "") or parse_timestamp(mail.oldest) or 0.0
+        kind, _, _ = questions.split_message(newest.msg if newest else "")
+        is_reply = kind in {questions.ANSWER, questions.UNANSWERED}
+        mail = mail._replace(newest_at=sent_at, replied_at=sent_at if is_reply else 0.0)
     with suppress(UnreadableError):  # counting reports an inbox that cannot be read
         asked = questions.read_open_questions(home, handle) if mail.total else []
         mail = mail._replace(
@@ -39,14 +44,14 @@ def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSumm
     return mail
 
 
-def _read_newest_time(home: CommHome, handle: str) -> float | None:
+def _read_newest_message(home: CommHome, handle: str) -> ParsedInboxMessage | None:
     from sot_tui.comm import frames, inbox_pages  # noqa: PLC0415  (as above)
 
     page = inbox_pages.read_inbox_page_without_marking_read(home, handle, _TAIL_LINES, max_bytes=1 << 16)
     for entry in reversed(page.lines) if isinstance(page, inbox_pages.InboxPage) else ():
         frame = frames.parse_inbox_line(entry.line)
         if frame and frames.is_message_addressed_to(entry.line, handle):
-            return parse_timestamp(frame.ts)
+            return frame
     return None
 
 

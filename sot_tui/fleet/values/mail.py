@@ -8,6 +8,9 @@ from sot_tui.base.json_values import json_keys
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.fleet.values.requests import PendingAgentRequest
 
+MAIL_SECS = 60.0
+"""How long new mail is expected to start a turn. After that it is only shown as unread."""
+
 
 class MailCountStatus(Enum):
     """Whether counting an inbox's unread mail succeeded."""
@@ -26,6 +29,10 @@ class PeerQuestion(NamedTuple):
     to: str
     title: str
     since: float
+
+    def is_awaited_after(self, prompted_at: float) -> bool:
+        """A later prompt has told the asker to go on without the answer."""
+        return self.since >= int(prompted_at)  # the time of a message has whole seconds
 
 
 @json_keys(count_status="trust", error="words")
@@ -56,6 +63,8 @@ class InboxSummary(NamedTuple):
     """The open questions to an agent, oldest first; empty for the user."""
     newest_at: float = 0.0
     """When an agent's newest unread message was sent; 0 from an engine that does not resume tasks for mail."""
+    replied_at: float = 0.0
+    """`newest_at`, if that message is the reply to a question."""
 
     @property
     def unseen_count(self) -> int:

@@ -101,11 +101,11 @@ def _make_message_dialog(machine_state: MachineState, selection: AgentSelection)
 
 
 def _find_question_answerable_by_mail(machine_state: MachineState, line: AgentListEntry) -> str:
-    """Return the question that an agent is waiting on, if a message can answer it; otherwise "".
+    """Return the question that an agent is waiting on, if only a message can answer it; otherwise "".
 
     A message cannot answer a dialog in the agent's terminal.
     """
-    if line.why is not AttentionReason.BLOCKED or not line.agent.is_registered:
+    if line.why is not AttentionReason.BLOCKED or not line.agent.is_registered or line.agent.takes_answer_as_prompt:
         return ""
     verdict = line.agent.status(machine_state.now())
     # Only a prompt shows in an agent's log as the user's, and so closes a question that was read from there.

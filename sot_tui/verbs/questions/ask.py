@@ -27,10 +27,10 @@ Examples:
 
 Usage: sot-tui ask @ADDRESS QUESTION... [--choice TEXT] [--wait] [--timeout SECS] [--json]
 
-Give --choice up to nine times. The answer comes as a message, so an agent can end its turn and still get it.
-With --wait, the output and exit codes are those of sot-tui wait.
+Give --choice up to nine times. An agent can end its turn and still get the answer: the user's is a prompt, any other a
+message. With --wait, the output and exit codes are those of sot-tui wait.
 """
-_WILL_WAKE = "The answer comes as mail and wakes you, so you can end your turn"
+_WILL_WAKE = "note: the answer wakes you, so you can end your turn"
 
 
 def main(argv: list[str]) -> int:
@@ -86,12 +86,12 @@ def _explain_how_answer_comes(
 ) -> str:
     """Return a note for a caller that is known to be an agent, or else ""."""
     if any(os.environ.get(agent.session_variable) for agent in catalog.PROTOCOL_AGENTS):
-        return f"note: asked @{question.to} (question {question.id}). {_WILL_WAKE}"
+        return _WILL_WAKE
     agent = get_roster(read_fleet(home, os.environ, snapshot, is_brief=True)).at_address(question.asker)
     if not agent.kind:
         return ""
     if notice_policy.does_new_mail_start_turn(agent):
-        return f"note: asked @{question.to} (question {question.id}). {_WILL_WAKE}"
+        return _WILL_WAKE
     return f"note: the answer will not wake you. To get it, run: sot-tui wait @{question.to} --reply {question.id}"
 
 

@@ -47,7 +47,7 @@ async def test_only_a_valid_answer_to_a_mailed_question_is_sent(core, monkeypatc
     show_terminals(core, Scene({}))
     replies = []
 
-    def send(*arguments):
+    def send(*arguments, **_):
         replies.append(arguments[-1].text)
         return SentAnswer("it", "@api-box", "Which?")
 

@@ -36,8 +36,6 @@ def _add_record_to_summary(summary: ConversationSummary, record: dict[str, Any])
         return summary.with_turn_interrupted(now)
     if kind == "task_complete":
         return _apply_turn_end(summary, payload, now)
-    if kind == "item_completed":
-        return summary.with_shell_command(wording.extract_shell_command(codex_items.get_item(payload)))
     return _apply_response_item(summary, kind, payload, now)
 
 
@@ -130,6 +128,6 @@ def _update_usage_from_record(usage: SessionUsage, record: dict[str, Any]) -> Se
 FORMAT = TranscriptSummaryRules(
     _add_record_to_summary,
     rb'\{"timestamp":[^,]*+, ?(?:"ordinal":[^,]*+, ?)?"type": ?"(?:(?!response_item"|event_msg"|turn_context")'
-    rb'|event_msg", ?"payload": ?\{"type": ?"item_(?![^{]*+\{"type": ?"CommandExecution",[^\[]*+\[[^\]]*@operator))',
+    rb'|event_msg", ?"payload": ?\{"type": ?"item_)',
     lambda summary: summary.is_last_turn_outcome_known and bool(summary.usage.model and summary.usage.windows),
 )

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from sot_tui.agents.report import BLOCKED, DONE, ERROR, FILE, IDLE, WORKING, StatusReport
 from sot_tui.agents.sessions.session import INTERRUPTED, get_nested_value, parse_timestamp
 from sot_tui.agents.sessions.usage import NO_USAGE, SessionUsage
@@ -20,7 +18,6 @@ if TYPE_CHECKING:
     from sot_tui.agents.sessions.session import Session
 
 _MAX_CALLS = 32
-_ASKS_BY_MAIL = r"sot-tui'? ask @operator"
 
 
 class PendingToolCall(NamedTuple):
@@ -74,9 +71,7 @@ class ConversationSummary(NamedTuple):
     earlier_prompt_at: float = 0.0
     """`prompted_at` as it was before the last turn."""
     earlier_ending: str = ""
-    """`ending` as it was before the last turn, unless mail may answer it."""
-    has_asked_by_mail: bool = False
-    """The last turn ran `sot-tui ask @operator`. That question stays open by itself, and its answer comes as mail."""
+    """`ending` as it was before the last turn."""
     command: str | None = None
     """The slash command or `!` command that was typed last. It is the first prompt if the model replies to it."""
     is_notified_turn: bool = False
@@ -160,7 +155,7 @@ class ConversationSummary(NamedTuple):
 
     def with_turn_started(self, now: float) -> ConversationSummary:
         """Start a new turn, clearing the previous turn's calls, answer and error."""
-        is_still_asking = endings.is_reported_question(self.report_line) and not self.has_asked_by_mail
+        is_still_asking = endings.is_reported_question(self.report_line)
         return self._replace(
             turn=WORKING,
             since=now,
@@ -175,10 +170,9 @@ class ConversationSummary(NamedTuple):
             is_notified_turn=False,
             is_upkeep_turn=False,
             is_under_way=False,
-            has_asked_by_mail=False,
             report_line=self.report_line if is_still_asking else "",
             earlier_prompt_at=self.prompted_at,
-            earlier_ending="" if self.has_asked_by_mail else self.ending,
+            earlier_ending=self.ending,
         )
 
     def with_turn_started_if_idle(self, now: float) -> ConversationSummary:
@@ -240,14 +234,9 @@ class ConversationSummary(NamedTuple):
         subject = wording.to_one_line(
             wording.extract_shell_command(arguments) or wording.describe_tool_call(tool, arguments, default_verb="")
         )
-        summary = self.with_turn_started_if_idle(now).with_shell_command(subject)
-        return summary.with_pending_tool_call(
+        return self.with_pending_tool_call(
             PendingToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
         )
-
-    def with_shell_command(self, command: str) -> ConversationSummary:
-        """Record what a command of the last turn means for its ending."""
-        return self._replace(has_asked_by_mail=True) if re.search(_ASKS_BY_MAIL, command) else self
 
     def with_pending_tool_call(self, call: PendingToolCall) -> ConversationSummary:
         """Add a tool call that has no result yet, replacing any call with the same id."""

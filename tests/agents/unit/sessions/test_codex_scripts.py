@@ -8,8 +8,6 @@ import pytest
 from sot_tui.agents.sessions import codex_questions
 from sot_tui.agents.transcripts import codex_records, events
 from sot_tui.agents.transcripts.reading.records import parse_codex_record
-from sot_tui.agents.transcripts.summaries import codex_log
-from sot_tui.agents.transcripts.summaries.follower import summarise_records
 from sot_tui.fleet import async_questions
 from tests.agents.unit.sessions.test_codex_threads import event, open_thread
 from tests.support.state_scene import scene, stamp
@@ -81,11 +79,6 @@ def test_mail_that_a_script_has_polled_is_found():
     assert not re.match(codex_records.FORMAT.noise, to_line(record))
     assert list(codex_records.FORMAT.events(record)) == [(events.MAIL, "hello")]
     assert re.match(codex_records.FORMAT.noise, to_line(command("ls", output="a")))
-
-
-def test_question_by_mail_from_a_script_is_known():
-    log = b"\n".join(map(to_line, [event("task_started"), SCRIPT, command("sot-tui ask @operator Which")]))
-    assert summarise_records(log, codex_log.FORMAT).has_asked_by_mail
 
 
 @pytest.mark.parametrize(
