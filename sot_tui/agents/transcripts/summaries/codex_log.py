@@ -70,7 +70,7 @@ def _apply_response_item(summary: ConversationSummary, kind: str, item: object, 
 
 def _apply_tool_call(summary: ConversationSummary, call: object, now: float) -> ConversationSummary:
     call_id = get_nested_text(call, "call_id")
-    tool = get_nested_text(call, "name")
+    tool = codex_items.get_tool_name(call)
     # A custom tool has no JSON arguments. Its input is a field of the call itself.
     arguments = parse_json_object(str(get_nested_value(call, "arguments")).encode("utf-8", "replace")) or call
     if tool in codex_items.SCRIPT_TOOLS:

@@ -231,9 +231,8 @@ class ConversationSummary(NamedTuple):
     def with_tool_call(self, call_id: str, tool: str, arguments: object, now: float) -> ConversationSummary:
         """Return the summary with a new tool call added to the calls that have no result yet."""
         activity = wording.describe_tool_call(tool, arguments)
-        subject = wording.to_one_line(
-            wording.extract_shell_command(arguments) or wording.describe_tool_call(tool, arguments, default_verb="")
-        )
+        command = wording.spell_talk_call(tool, arguments) or wording.extract_shell_command(arguments)
+        subject = wording.to_one_line(command or wording.describe_tool_call(tool, arguments, default_verb=""))
         return self.with_pending_tool_call(
             PendingToolCall(call_id, activity, subject, now, wording.extract_question(arguments))
         )

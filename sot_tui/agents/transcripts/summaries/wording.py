@@ -26,7 +26,9 @@ _VERBS = (
     ("Delegating:", "agent task spawn_agent subagent invoke_agent", "description task_name agent_name"),
 )
 """A verb, the names of the tools that it describes, and the arguments that may hold its object."""
-_MAIL_NOTICE_TITLE = r"(?i)^\[sot-comm\]|^(?:check|read|poll|run)\w* .*(?:comm-poll|sot-tui poll|sot-comm mail)"
+_MAIL_NOTICE_TITLE = (
+    r"(?i)^\[sot-comm\]|^(?:call|check|read|poll|run)\w* .*(?:comm-poll|sot(?:-tui| tool) poll|sot-comm mail)"
+)
 _HAND_OVER_OPENING = "Take over “"
 
 
