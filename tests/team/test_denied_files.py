@@ -17,7 +17,7 @@ from sot_tui.fleet.values.registry import RegistryEntry
 from sot_tui.fleet.values.terminals import RowSnapshot
 from sot_tui.hooks.approval.denied_files import check_message
 from tests.planned.night import git
-from tests.support.tool_calls import write_logs
+from tests.team.recorded_calls import write_logs
 
 pytestmark = pytest.mark.guard
 

@@ -12,7 +12,7 @@ from sot_tui.agents.transcripts.reading import logs
 from sot_tui.agents.transcripts.reading.entries import CALL, MAIL, RESULT, build_tool_call_entry, read_excerpt
 from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
-from tests.support.tool_calls import write_logs
+from tests.team.recorded_calls import write_logs
 
 FORMATS = {
     "claude": (claude_records.FORMAT, claude_transcripts.FORMAT),
