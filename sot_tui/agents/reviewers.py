@@ -11,18 +11,20 @@ import os
 import re
 import shlex
 
-from sot_tui.agents import arguments, claude, codex, project_rules
+from sot_tui.agents import arguments, claude, codex, custom_agents, project_rules
 from sot_tui.agents.adapters.permissions import does_claude_trust
+from sot_tui.agents.installed import find_installed_program
 from sot_tui.agents.sessions.session import get_nested_text, parse_json_object
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container
+    from collections.abc import Callable, Container, Mapping
     from typing import Any
 
     from sot_tui.agents.project_rules import AgentInProject
+    from sot_tui.base.disk import Disk
 
 _LIST_SECS = 60.0
 _CLAUDE_OPTIONS = (
@@ -205,3 +207,14 @@ NO_REVIEWER = "A review needs Claude Code or Codex, and neither is installed"
 def rank_reviewers(author: str, installed: Container[str]) -> list[str]:
     """Return the keys of the installed reviewers, beginning with one that did not write the work."""
     return sorted((key for key in REVIEWERS if key in installed), key=lambda key: key == author)
+
+
+def choose_reviewer(disk: Disk, environ: Mapping[str, str], wanted: str, *, author: str) -> str:
+    """Return the key of the wanted reviewer, or else of the best one. Raises RefusedError if it is not installed."""
+    definitions = custom_agents.load_agent_definitions(disk, environ).tables
+    installed = [key for key in REVIEWERS if find_installed_program(definitions[key], environ)]
+    if not installed:
+        raise RefusedError(NO_REVIEWER)
+    if wanted and wanted not in installed:
+        raise RefusedError(f"{definitions[wanted].name} is not installed")
+    return wanted or rank_reviewers(author, installed)[0]

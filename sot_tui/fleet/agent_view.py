@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from sot_tui.base.git.decisions import Decision
     from sot_tui.fleet.evidence import DerivedAgentState
     from sot_tui.fleet.lifecycle.records import StartedTask
+    from sot_tui.fleet.planned.proposals import Proposal
     from sot_tui.fleet.planned.values import PlannedTask
     from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
     from sot_tui.fleet.values.mail import InboxSummary, PeerQuestion
@@ -91,6 +92,8 @@ class _AgentParts(NamedTuple):
     """The rejection of a task whose work this one still builds on."""
     recorded_turn: AgentTurn = NO_TURN
     """The agent may have gone on since, so use `get_turn`."""
+    proposed_review: Proposal | None = None
+    """The review that the agent has asked for, until it has been told the outcome."""
     asked_peers: tuple[tuple[PeerQuestion, float], ...] = ()
     """Its open questions to agents that have not ended, each with the time at which that one's heartbeat expires."""
 
@@ -265,7 +268,11 @@ class AgentView(_AgentParts):
     def async_questions(self) -> list[PendingAgentRequest]:
         """What the agent has asked with its own tool, without waiting for the answer."""
         session = self.session or NO_SESSION
-        return [async_questions.convert_to_request(session, question) for question in session.questions]
+        questions = [async_questions.convert_to_request(session, question) for question in session.questions]
+        review = self.proposed_review
+        if review and review.is_open and not self.task:
+            questions.append(async_questions.convert_review_to_request(review))
+        return questions
 
     @property
     def open_questions(self) -> tuple[PendingAgentRequest, ...]:
@@ -384,6 +391,9 @@ def _list_awaited_answers(agent: AgentView, session: Session) -> tuple[AwaitedAn
         for question, until in agent.asked_peers
         if question.is_awaited_after(session.prompted_at)
     ]
+    review = agent.proposed_review
+    if review:
+        answers.append(AwaitedAnswer(f"for {review.review_title}", review.proposed_at, until=float("inf")))
     replied_at = agent.mail.replied_at
     if replied_at:  # or it would be announced as finished just before the reply wakes it
         answers.append(AwaitedAnswer("to read a reply", replied_at, replied_at + MAIL_SECS))

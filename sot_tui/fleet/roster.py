@@ -44,6 +44,7 @@ _QUIET_FIELDS = (
     "planned_tasks",
     "started_tasks",
     "decisions",
+    "proposed_reviews",
 )
 JOINED_FIELDS = ("registry_entries", *_BUSY_FIELDS, *_QUIET_FIELDS)
 """The fields of the fleet that are shared out among the views."""
@@ -302,6 +303,9 @@ class Roster:
             agent = agent._replace(asked_peers=tuple(self._asked_peers[key]))
         if agent.id in fleet.turns:
             agent = agent._replace(recorded_turn=fleet.turns[agent.id])
+        review = fleet.proposed_reviews.get(key)
+        if review and review.is_from(agent.address, agent.workspace_id):
+            agent = agent._replace(proposed_review=review)
         if agent.id in fleet.checks:
             check = fleet.checks[agent.id]
             agent = agent._replace(check=check, session=_with_kept_answer(session, check))

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from sot_tui.agents import conversations
+from sot_tui.agents import conversations, reviewers as agent_reviewers
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import CheckState
 from sot_tui.engine.checks.store import CheckStore
@@ -29,7 +29,7 @@ pytestmark = pytest.mark.guard
 @pytest.fixture
 async def service(core, monkeypatch):
     """Return the reviewer service. Each review appends a future to its `runs`, and waits for its result."""
-    monkeypatch.setattr(reviewers, "find_installed_program", lambda table, _: "/codex" * (table.key == "codex"))
+    monkeypatch.setattr(agent_reviewers, "find_installed_program", lambda table, _: "/codex" * (table.key == "codex"))
     monkeypatch.setattr(
         reviewers, "WorkerLauncher", lambda *_: AsyncMock(**{"read_environment.return_value": os.environ})
     )
@@ -58,7 +58,7 @@ async def test_request_that_cannot_be_served_is_refused(service, folder, monkeyp
     for place, name, reason in (("a", "", "absolute"), (folder, "x", "must be"), (folder, "claude", "not installed")):
         with pytest.raises(RefusedError, match=reason):
             await service.request(place, name)
-    monkeypatch.setattr(reviewers, "find_installed_program", lambda *_: "")
+    monkeypatch.setattr(agent_reviewers, "find_installed_program", lambda *_: "")
     with pytest.raises(RefusedError):
         await service.request(folder)
     service._loaded.clear()

@@ -9,6 +9,7 @@ from sot_tui.agents.sessions import seen_turns
 from sot_tui.comm import registry
 from sot_tui.engine.answers import async_questions, away, mail_questions, screen_dialogs
 from sot_tui.engine.answers.pending import PendingRequests
+from sot_tui.engine.answers.review_questions import ReviewQuestions
 from sot_tui.engine.client import CommandOutcome, EventTopic
 from sot_tui.engine.command_types import answers
 from sot_tui.engine.commands import CommandContext, command_handler
@@ -38,6 +39,8 @@ async def _answer_agent_request(context: CommandContext, command: answers.Answer
         or await async_questions.answer_async_question(core, context.get(create_session_watcher), command)
         or await mail_questions.answer_mail_question(core, context.get(create_mail_service), command)
         or await mail_questions.answer_reported_question(core, command)
+        # After the mailed questions: an agent chooses their ids, so an answer to one must never start a review.
+        or await context.get(ReviewQuestions).answer(command, context.origin.pid)
         or await screen_dialogs.answer_dialog_by_typing_keys(
             terminals.dialogs, terminals.require_rows(), core.fleet, core.home.clock.now(), command
         )

@@ -45,7 +45,8 @@ class OpenRequests:
 
     def list_all(self) -> list[PendingRequestWithAgent]:
         fleet = self._core.fleet
-        has_requests = fleet.requests or any(session.questions for session in fleet.sessions.values())
+        has_questions = any(session.questions for session in fleet.sessions.values())
+        has_requests = fleet.requests or fleet.proposed_reviews or has_questions
         needs = [
             PendingRequestWithAgent(request, agent)
             for agent in (get_roster(fleet) if has_requests else ())

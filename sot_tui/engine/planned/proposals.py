@@ -9,9 +9,11 @@ from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.caller import routes
 from sot_tui.engine.checks.service import CheckService
 from sot_tui.engine.client import CommandOutcome, DeclineProposal, EventTopic
+from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.commands import CommandContext, command_handler
 from sot_tui.engine.features import add_service
 from sot_tui.engine.planned.store import TaskStore
+from sot_tui.engine.reviews.reviewers import ReviewerService
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.fleet.planned import proposal_file
@@ -32,7 +34,7 @@ _NO_LONGER_OPEN = "this proposal is no longer open, since it has been replaced o
 
 
 class ProposalStore:
-    """Keeps `Fleet.proposals` in step with the file. Its methods raise RefusedError."""
+    """Keeps the fleet's proposals in step with the file. Its methods raise RefusedError."""
 
     def __init__(self, core: EngineCore) -> None:
         self._core = core
@@ -49,7 +51,11 @@ class ProposalStore:
                 raise RefusedError(error.message) from error
             if proposals != self.proposals:
                 self.proposals = proposals
-                core.update_fleet(proposals={proposal.address: proposal for proposal in proposals if proposal.is_open})
+                lists = [proposal for proposal in proposals if not proposal.reviewer]
+                core.update_fleet(
+                    proposals={proposal.address: proposal for proposal in lists if proposal.is_open},
+                    proposed_reviews={proposal.address: proposal for proposal in proposals if proposal.reviewer},
+                )
                 self.changed.set()
 
     async def require_open(self, proposal_id: str) -> Proposal:
@@ -139,7 +145,11 @@ class ProposerMessenger:
 
         core = self._core
         now = core.home.clock.now()
-        message = describe_outcome(core.fleet, proposal, now)
+        reviews = core.get(ReviewerService)
+        if proposal.reviewer:
+            message = await reviews.describe_outcome(proposal)
+        else:
+            message = describe_outcome(core.fleet, proposal, now)
         # An agent that is offline is told when it is back.
         if message is None or not get_roster(core.fleet).at_address(proposal.address).is_live(now):
             return
@@ -148,7 +158,10 @@ class ProposerMessenger:
         )
         if isinstance(outcome, routes.SendFailure):
             raise RefusedError(outcome.message)  # the supervisor shows that, and tries again later
+        # The agent waits for its review, and then for this message. It must not seem finished in between.
+        await core.get(MessageFolderScanner).scan_now()
         await self._store.replace(proposal.id, None)
+        await reviews.drop_delivered_findings(proposal)
 
 
 def _has_lost_its_agent(fleet: Fleet, proposal: Proposal) -> bool:

@@ -41,6 +41,8 @@ def find_wait(fleet: Fleet, agent: AgentView, now: float) -> Finding | None:
         return Finding(Cause.MAIL, "once it has a place" if needs_place_for_mail(fleet, agent) else "", sent_at)
     if asked := list_awaited_questions(fleet, agent, now):
         return Finding(Cause.ANSWER, f"@{asked[0].to}: {asked[0].title}", asked[0].since)
+    if review := agent.proposed_review:
+        return Finding(Cause.ANSWER, review.review_title, review.proposed_at)
     # The registry keeps a wait when its agent ends, and also when the user prompts it to go on.
     declared = None if agent.evidence.is_entry_outdated else agent.entry.waiting
     if declared is not None and declared[:QUESTION_CHARS] != agent.link.answered_wait:

@@ -40,10 +40,11 @@ def update_proposals(
 
 
 def add_proposal(home: CommHome, environ: Mapping[str, str], proposal: Proposal) -> bool:
-    """Store a proposal in place of its agent's open one, and return whether there was one. Raises SotError."""
+    """Store a proposal in place of its agent's open one of that kind; return whether there was one. Raises SotError."""
 
     def is_replaced(other: Proposal) -> bool:
-        return other.is_open and other.address == proposal.address
+        is_same_kind = bool(other.reviewer) == bool(proposal.reviewer)
+        return other.is_open and other.address == proposal.address and is_same_kind
 
     before = update_proposals(
         home, environ, lambda stored: [*(one for one in stored if not is_replaced(one)), proposal]

@@ -31,7 +31,8 @@ def read_peer_mail(home: CommHome, handle: str, mail: InboxSummary) -> InboxSumm
         newest = _read_newest_message(home, handle)
         sent_at = parse_timestamp(newest.ts if newest else "") or parse_timestamp(mail.oldest) or 0.0
         kind, _, _ = questions.split_message(newest.msg if newest else "")
-        is_reply = kind in {questions.ANSWER, questions.UNANSWERED}
+        is_notice = newest is not None and newest.sender == NOTICE_SENDER  # such as the outcome of a proposal
+        is_reply = is_notice or kind in {questions.ANSWER, questions.UNANSWERED}
         mail = mail._replace(newest_at=sent_at, replied_at=sent_at if is_reply else 0.0)
     with suppress(UnreadableError):  # counting reports an inbox that cannot be read
         asked = questions.read_open_questions(home, handle) if mail.total else []

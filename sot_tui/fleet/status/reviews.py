@@ -35,6 +35,10 @@ class AgentReview(NamedTuple):
     worktree: str = ""
     """Tells the worktree from a later one at the same path; empty until it exists."""
     failed_at: float = 0.0
+    asker: str = ""
+    """The address of the agent that proposed the review; empty if none did."""
+    focus: str = ""
+    """What that agent wants the reviewer to look at."""
 
     @property
     def is_pending(self) -> bool:

@@ -143,6 +143,8 @@ class Fleet(NamedTuple):
     """The sorted pairs of addresses that have long written to each other without any work. None if nothing counts."""
     sent_prompts: Mapping[str, SentPrompt] = MappingProxyType({})
     """By `AgentView.queue_key`."""
+    proposed_reviews: Mapping[str, Proposal] = MappingProxyType({})
+    """The reviews that agents have asked for, by address, until each agent has been told the outcome."""
 
     @property
     def has_task_records(self) -> bool:

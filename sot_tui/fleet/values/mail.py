@@ -64,7 +64,7 @@ class InboxSummary(NamedTuple):
     newest_at: float = 0.0
     """When an agent's newest unread message was sent; 0 from an engine that does not resume tasks for mail."""
     replied_at: float = 0.0
-    """`newest_at`, if that message is the reply to a question."""
+    """`newest_at`, if that message is the reply to a question, or a notice from sot-tui."""
 
     @property
     def unseen_count(self) -> int:

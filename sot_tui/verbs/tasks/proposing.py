@@ -1,4 +1,4 @@
-"""Both sides of a proposal in `sot-tui plan`: an agent makes one, and the user reads it and decides."""
+"""Both sides of a proposal in `sot-tui plan`, and the steps that a proposed review shares with it."""
 
 from __future__ import annotations
 
@@ -41,6 +41,29 @@ def build_refusal(why_not_user: str) -> RefusedError:
     )
 
 
+def identify_proposer(home: CommHome) -> identity.SessionIdentity:
+    """Return the calling agent. Raises RefusedError if it may not propose anything."""
+    caller = identify_caller(home)
+    if make_terminal_agent_id(caller.row) in task_file.read_task_file(home, os.environ).started:
+        raise RefusedError("a planned task cannot propose tasks or a review; say what is needed in your answer instead")
+    cannot_send = identity.explain_why_cannot_send(caller)
+    if cannot_send:
+        raise RefusedError(
+            f"nothing was proposed, since the outcome needs an address to go to: {cannot_send}. "
+            "If you are the user, use a shell that sot-tui did not start"
+        )
+    return caller
+
+
+def submit_proposal(home: CommHome, proposal: Proposal) -> bool:
+    """Put a proposal before the user, and return whether it replaces an open one. Raises SotError."""
+    has_replaced = proposal_file.add_proposal(home, os.environ, proposal)
+    update_engine(home, os.environ)
+    if not endpoints.find_running_engine(home, os.environ):
+        print_stderr("note: your user sees it once they open sot-tui, so tell them")
+    return has_replaced
+
+
 def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
     """Store the calling agent's proposal, in place of its open one. Nothing is run. Raises SotError."""
     values = args.values_by_option_name
@@ -48,16 +71,10 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
         raise build_refusal(why_not_user)
     if values.get("--run", RUNS[0]) not in RUNS:
         raise UsageError(f"--run takes {' or '.join(RUNS)}")
-    caller = identify_caller(home)
-    if make_terminal_agent_id(caller.row) in task_file.read_task_file(home, os.environ).started:
-        raise RefusedError("a planned task cannot propose tasks; name the further work in your answer instead")
-    cannot_send = identity.explain_why_cannot_send(caller)
-    if cannot_send:
-        raise RefusedError(
-            f"nothing was proposed, since the outcome needs an address to go to: {cannot_send}. "
-            "If you are the user, plan from a shell that sot-tui did not start"
-        )
+    caller = identify_proposer(home)
     text = read_prompt_file(args.positionals[0]).replace("\r\n", "\n")
+    if not text.strip():
+        raise RefusedError("the list is empty")
     check_proposed_text(text)
     proposal = Proposal(
         id=os.urandom(12).hex(),
@@ -69,8 +86,7 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
         agent=values.get("--agent"),
         run=values.get("--run", ""),
     )
-    has_replaced = proposal_file.add_proposal(home, os.environ, proposal)
-    update_engine(home, os.environ)
+    has_replaced = submit_proposal(home, proposal)
     print_result(
         f"Proposed to your user{', in place of your earlier list' if has_replaced else ''}. Nothing has started. "
         "They find it on your line in sot-tui. "
@@ -79,8 +95,6 @@ def propose(home: CommHome, args: ParsedArgs, why_not_user: str) -> ExitCode:
     )
     if caller.is_outside_project:
         print_stderr(sanitize_line(f"note: the tasks are for your project, {proposal.root}, and not for this folder"))
-    if not endpoints.find_running_engine(home, os.environ):
-        print_stderr("note: your user sees it once they open sot-tui, so tell them")
     return ExitCode.OK
 
 

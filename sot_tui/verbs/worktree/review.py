@@ -1,21 +1,29 @@
-"""`sot-tui review`: have Claude Code or Codex review an agent's changes."""
+"""`sot-tui review`: have Claude Code or Codex review an agent's changes. An agent can only propose that."""
 
 from __future__ import annotations
 
 import os
+from contextlib import closing
 
-from sot_tui.agents.reviewers import REVIEWERS
+from sot_tui.agents.reviewers import REVIEWERS, choose_reviewer
 from sot_tui.base import options
 from sot_tui.base.errors import ExitCode, RefusedError
 from sot_tui.base.text import sanitize_line, sanitize_lines
+from sot_tui.caller.user_check import explain_why_caller_is_not_user
 from sot_tui.comm.home import CommHome, get_current_comm_home
+from sot_tui.fleet.planned.proposals import Proposal, check_proposed_text
+from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status import reviews
 from sot_tui.verbs.shared import agent_lookup, fleet_snapshot, lost_folder
 from sot_tui.verbs.shared.console import print_json, print_result, print_stderr, report_failure, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
+from sot_tui.verbs.tasks import proposing
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
-from sot_tui.work.reviews.comments import format_location
+from sot_tui.work.reviews.comments import format_findings
+from sot_tui.work.reviews.objects import ReviewDiffReader
+from sot_tui.work.reviews.reviewer_run import NO_CHANGES
 from sot_tui.work.reviews.store import ReviewStore
+from sot_tui.work.reviews.values import DiffRange, ReviewedVersion
 
 USAGE = """\
 Examples:
@@ -23,12 +31,15 @@ Examples:
   sot-tui review @shop --by claude      choose the reviewer: claude or codex
   sot-tui review @shop --after-check    review once the check has passed; do not wait
   sot-tui review @shop --cancel         stop the review
+  sot-tui review -- 'the rounding'      as an agent: ask the user for a review of your own changes
 
 Usage: sot-tui review @AGENT [--by REVIEWER] [--json | --after-check]
        sot-tui review @AGENT --cancel
+       sot-tui review [--by REVIEWER] [-- REQUEST]
 
 The reviewer's provider gets your prompts, the changes and the files that it may read. The reviewer cannot write.
 Its findings become draft comments in the dashboard. The exit code is 1 if the review failed, and 0 with any findings.
+An agent's request starts nothing until you agree. The agent then gets the findings as a message.
 """
 _POLL_SECS = 0.5
 
@@ -43,10 +54,15 @@ def main(argv: list[str]) -> int:
     as_json = args.has_option("--json")
     after_check = args.has_option("--after-check")
     cancels = args.has_option("--cancel")
-    error = args.error or _find_usage_error(args, reviewer)
+    home = get_current_comm_home()
+    request = argv[argv.index("--") + 1 :] if "--" in argv else []
+    names_agent = args.positionals != request
+    is_proposal = not names_agent and bool(explain_why_caller_is_not_user(home, os.environ, home.procs.pid()))
+    error = args.error or _find_usage_error(args, reviewer, is_proposal=is_proposal)
     if error:
         return report_usage_error(USAGE, f"sot-tui review: {error}")
-    home = get_current_comm_home()
+    if is_proposal:
+        return _propose_review(home, reviewer, " ".join(request).strip())
     code = agent_lookup.run_on_agents_machine(home, ["review", *argv], args.positionals)
     if code is not None:
         return code
@@ -75,15 +91,56 @@ def main(argv: list[str]) -> int:
     return ExitCode.OK
 
 
-def _find_usage_error(args: options.ParsedArgs, reviewer: str) -> str:
-    if len(args.positionals) != 1:
-        return "name one agent"
+def _find_usage_error(args: options.ParsedArgs, reviewer: str, *, is_proposal: bool) -> str:
     if reviewer and reviewer not in REVIEWERS:
         return f"--by takes {' or '.join(REVIEWERS)}"
     modes = [name for name in ("--json", "--after-check", "--cancel") if args.has_option(name)]
+    if is_proposal:
+        return f"{modes[0]} is only for the user" if modes else ""
+    if len(args.positionals) != 1:
+        return "name one agent"
     if len(modes) > 1 or (reviewer and "--cancel" in modes):
         return "these options do not go together"
     return ""
+
+
+def _propose_review(home: CommHome, wanted: str, request: str) -> int:
+    """Ask the user for a review of the calling agent's changes. Nothing is run. Raises SotError."""
+    caller = proposing.identify_proposer(home)
+    check_proposed_text(request)
+    fleet = fleet_snapshot.read_all_agent_states(home)
+    if fleet is None:
+        return ExitCode.FAILED
+    agent = get_roster(fleet).at_address(caller.name)
+    if agent.proposed_review and agent.proposed_review.has_review_started:
+        raise RefusedError("your last review is still running. End your turn; a message brings the findings")
+    folder = agent_lookup.require_local_agent_folder(agent)
+    reviewer = choose_reviewer(home.disk, os.environ, wanted, author=agent.kind)
+    if not _has_changes(folder):
+        raise RefusedError(
+            f"{NO_CHANGES} in {folder}. Commits of the base branch, and edits from before you started, do not count"
+        )
+    proposal = Proposal(
+        id=os.urandom(12).hex(),
+        address=caller.name,
+        row=caller.row,
+        root=folder,
+        text=request,
+        proposed_at=home.clock.now(),
+        reviewer=reviewer,
+    )
+    proposing.submit_proposal(home, proposal)
+    print_result(
+        f"Asked your user to approve {proposal.review_title}. It starts when they agree. "
+        "A message with the findings, or with their No, will wake you. "
+        f"Until then, change no file: end your turn now with the line `SITREP-WAITING: for {proposal.review_title}`."
+    )
+    return ExitCode.OK
+
+
+def _has_changes(folder: str) -> bool:
+    with closing(ReviewDiffReader(os.environ, writes=False)) as reader:
+        return bool(reader.build_diff(reader.take_snapshot(folder), DiffRange.SINCE_BASE, ReviewedVersion()).files)
 
 
 def _wait_for_review(home: CommHome, engine: LocalEngineClient, folder: str) -> reviews.AgentReview:
@@ -99,18 +156,13 @@ def _wait_for_review(home: CommHome, engine: LocalEngineClient, folder: str) -> 
 
 def _print_findings(folder: str, review: reviews.AgentReview, *, as_json: bool) -> None:
     comments = [comment for comment in ReviewStore(os.environ, folder).load_comments().comments if comment.is_undecided]
-    summary = next((comment.text for comment in comments if not comment.severity), "")
-    findings = [comment for comment in comments if comment.severity]
     if as_json:
+        summary = next((comment.text for comment in comments if not comment.severity), "")
+        findings = [comment for comment in comments if comment.severity]
         listed = [
             {"file": item.path or None, "line": item.first or None, "severity": item.severity, "text": item.text}
             for item in findings
         ]
         print_json({"reviewer": review.reviewer, "summary": summary, "findings": listed})
         return
-    parts = (
-        review.describe(),
-        summary,
-        *(f"{format_location(item)} ({item.severity})\n{item.text}" for item in findings),
-    )
-    print_result(sanitize_lines("\n\n".join(filter(None, parts))))
+    print_result(sanitize_lines(f"{review.describe()}\n\n{format_findings(comments)}".rstrip()))

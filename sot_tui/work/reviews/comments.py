@@ -80,6 +80,15 @@ def format_location(comment: ReviewComment) -> str:
     return f"{sanitize_line(comment.path)}:{lines}{side}"
 
 
+def format_findings(comments: Sequence[ReviewComment]) -> str:
+    """Format a reviewer's summary and findings as text."""
+    parts = (
+        f"{format_location(comment)} ({comment.severity})\n{comment.text}" if comment.severity else comment.text
+        for comment in comments
+    )
+    return "\n\n".join(parts)
+
+
 def format_comments(comments: Sequence[ReviewComment]) -> str:
     """Format review comments as one message. Every code line is quoted, so none can pass for the user's own words."""
     noun = "comments" if len(comments) > 1 else "comment"

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 
 SNAPSHOT_FOLDER = "snapshot"
 DIFF_FILE = "changes.diff"
+NO_CHANGES = "there are no changes to review"
 MAX_FINDINGS = 100
 MAX_FINDING_CHARS = 2000
 MAX_PROMPT_DIFF_CHARS = 200_000
@@ -77,12 +78,13 @@ def format_diff(files: Sequence[FileDiff]) -> str:
     )
 
 
-def build_prompt(task: str, patch: str) -> str:
+def build_prompt(task: str, patch: str, focus: str = "") -> str:
     if len(patch) > MAX_PROMPT_DIFF_CHARS:
         patch = patch[:MAX_PROMPT_DIFF_CHARS]
         line = patch.count("\n") + 1
         patch += f"\n\nThe diff is cut here. Read the rest in {DIFF_FILE}, from line {line}."
-    return f"{_INSTRUCTIONS}\n# The task\n\n{task or 'It is not known.'}\n\n# The diff\n\n{patch}"
+    request = f"# What the author asks you to look at, besides the rest\n\n{focus}\n\n" if focus else ""
+    return f"{_INSTRUCTIONS}\n# The task\n\n{task or 'It is not known.'}\n\n{request}# The diff\n\n{patch}"
 
 
 def convert_answer(
@@ -149,6 +151,8 @@ class ReviewTask(NamedTuple):
     """The arguments with which the user starts the reviewing agent in this project."""
     cwd: str = ""
     """The author's folder, if that is below `folder`."""
+    focus: str = ""
+    """What the author wants the reviewer to look at."""
 
 
 class ReviewResult(NamedTuple):
@@ -173,7 +177,7 @@ def run_review(task: ReviewTask, raise_if_cancelled: Callable[[], object]) -> Re
             version = snapshot.content_hash
             files = reader.build_diff(snapshot, DiffRange.SINCE_BASE, ReviewedVersion()).files
             if not files:
-                return ReviewResult(error="there are no changes to review", version=version)
+                return ReviewResult(error=NO_CHANGES, version=version)
             agent = locate_agent(task.reviewer, os.environ, task.arguments, task.cwd or task.folder)
             denied = DeniedFiles(agent)
             changed = [entry.file for entry in files]
@@ -222,7 +226,7 @@ def _ask_reviewer(
     os.close(os.open(f"{task.scratch}.json", os.O_CREAT | os.O_EXCL, 0o600))
     arguments = reviewer.build_arguments(ReviewerStart(agent, task.program, schema_path, f"{task.scratch}.json"))
     with TemporaryFile() as prompt, TemporaryFile() as output, TemporaryFile() as errors:
-        prompt.write(build_prompt(task.task, patch).encode(errors="replace"))
+        prompt.write(build_prompt(task.task, patch, task.focus).encode(errors="replace"))
         prompt.seek(0)
         raise_if_cancelled()
         code = _run_until_exit(task, arguments, (prompt, output, errors), raise_if_cancelled)
