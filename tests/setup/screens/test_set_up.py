@@ -81,7 +81,7 @@ async def test_preview_of_four_agents_fits_the_smallest_window():
         await opened.until(lambda: "Undo" in opened.screen_text())
         shown = " ".join(opened.screen_text().replace("│", " ").split())
     assert "…" not in shown
-    for words in ("Set up your other terminals?", "~/.copilot", "outside its sandbox", "setup --remove", "Cancel"):
+    for words in ("Set up your other terminals?", "~/.copilot", "messages when idle", "setup --remove", "Cancel"):
         assert words in shown
     assert "Claude Code takes your prompts and reads messages without asking." in shown
 
