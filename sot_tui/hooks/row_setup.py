@@ -28,7 +28,6 @@ from sot_tui.hooks import (
     hook_entries,
     installed_hooks,
     plugin,
-    poll_permission,
     settings,
     skills,
     status_line,
@@ -76,7 +75,9 @@ def build_launch_arguments(
         if not _must_pass_hooks_as_plugin(home, definition, environ):
             hooks = _select_hooks_to_pass_as_arguments(home, definition, environ, folder)
         # The typed notice names the command, which cannot work inside the user's own sandbox.
-        sandbox = {"sandbox": {"excludedCommands": [poll_permission.build_approved_poll(environ)]}}
+        # Our hook replaces its name by one of these full paths.
+        polls = [command for command in list_allowed_poll_commands(environ, folder) if "/" in command]
+        sandbox = {"sandbox": {"excludedCommands": polls}}
         own_settings = status_settings | sandbox | _build_hook_settings(definition, environ, hooks)
         argv += [options.settings, json.dumps(own_settings)]
     argv += _build_tool_arguments(home, definition, environ, folder, address)
