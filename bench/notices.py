@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import shlex
 import shutil
 import sys
 import time
@@ -17,7 +16,6 @@ from typing import TYPE_CHECKING, Any
 
 from bench.claude import PINNED_AGENTS, private_machine
 from bench.shared.measure import Figure, chain_independent_figures
-from bench.verbs import COMMAND
 from sot_tui.agents.transcripts.events import MAIL_NOTICE_TAG
 from sot_tui.wake.policy import USER_TYPING_SECS
 from tests.support.polling import until
@@ -29,11 +27,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 _NAMES = {"claude": "Claude Code", "codex": "Codex"}
-_ESCALATED = {"sandbox_permissions": "require_escalated", "justification": "to read the mail"}
-_POLLS = {
-    "claude": ToolCall("Bash", {"command": "sot-tui poll"}),
-    "codex": ToolCall("exec_command", {"cmd": f"{shlex.quote(COMMAND)} poll", **_ESCALATED}),
-}
 _STEP_SECS = 1.0
 _CODEX_STEP = ToolCall("exec_command", {"cmd": f"sleep {_STEP_SECS}"})
 _REST_SECS = USER_TYPING_SECS + 0.5
@@ -54,7 +47,7 @@ def _measure_agent(folder: Path, agent: str) -> Iterator[Figure]:
     if not shutil.which(agent, path=search_path):
         raise FileNotFoundError(f"{agent} is not installed")
     with FakeModelApi() as api, private_machine(folder, api, search_path, getattr(agent_setup, agent)) as machine:
-        model = _PollingModel(_POLLS[agent])
+        model = _PollingModel(agent_setup.call_tool(agent, "poll"))
         api.choose_call = model.choose_call
         recipient = _Recipient(machine, agent, model)
         build_figure = partial(Figure, units=1, target="", rounds=_ROUNDS)

@@ -46,7 +46,6 @@ CALLS = {
             "request_user_input_async", {"questions": [{"title": COLOURS["question"], "options": ["Red", "Blue"]}]}
         ),
         "run comm-poll.sh": ToolCall("exec_command", {"cmd": "comm-poll.sh", **_ESCALATED}),
-        "join them": ToolCall("exec_command", {"cmd": "sot-tui join"}),
         "door-test`": ToolCall("exec_command", {"cmd": "touch door-test", **_ESCALATED}),
     },
     "gemini": {
@@ -61,6 +60,12 @@ CALLS = {
     "pi": {"make one": ToolCall("bash", {"command": "touch one"})},
     "qwen": {"make one": ToolCall("run_shell_command", _TOUCH)},
 }
+
+
+def call_tool(agent, name, /, **values):
+    """Return a call of one of our tools, which Claude Code and Codex have only if we started them."""
+    separator = "/" if agent == "codex" else "__"
+    return ToolCall(f"mcp__sot{separator}{name}", values)
 
 
 def add_file_in_codex(path, *lines):
@@ -157,7 +162,7 @@ def set_up(machine, monkeypatch, request):
             if agent == "codex" and request.node.get_closest_marker("waiting_questions"):
                 _allow_waiting_questions(machine, api)
             if hooks:
-                machine.run("hooks", "install", "--agent", agent, "--sandbox")
+                machine.run("hooks", "install", "--agent", agent)
             return api
 
         yield make

@@ -10,7 +10,7 @@ from tests.answers.questions.conftest import claude, phone, server, start_daemon
 from tests.answers.questions.ntfy_server import button_labels
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.support.polling import until
-from tests.system.live.agent_setup import COLOURS, WAITING_QUESTION
+from tests.system.live.agent_setup import COLOURS, WAITING_QUESTION, call_tool
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.test_answers_live import both, command, everywhere
 
@@ -155,28 +155,27 @@ def give(machine, phone, open_dashboard, way, push):
 
 @both
 def test_each_answer_wakes_an_agent_that_asked_and_ended_its_turn(machine, phone, session, open_dashboard, agent):
-    def runs(line):
-        return ToolCall("Bash", {"command": line}) if agent == "claude" else ToolCall("exec_command", {"cmd": line})
-
-    machine.write("../Api/.claude/settings.local.json", {"permissions": {"allow": ["Bash(sot-tui:*)"]}})
     one = session(agent, "row")
-    one.api.calls |= {"run comm-poll.sh": runs("sot-tui poll"), "sot-tui poll": runs("sot-tui poll")}
-    for way, meant in {"key": " 1] Red", "reply": "] mauve", "button": " 2] Blue"}.items():
-        one.api.calls[f"paint {way}"] = runs(f"sot-tui ask @operator 'Colour of {way}?' --choice Red --choice Blue")
+    one.api.calls["[sot-comm]"] = call_tool(agent, "poll")
+    for way, meant in {"key": "“Red”", "reply": "mauve", "button": "“Blue”"}.items():
+        question = f"Colour of {way}?"
+        one.api.calls[f"paint {way}"] = call_tool(agent, "ask", to="@operator", text=question, choices=["Red", "Blue"])
         one.submit_prompt(f"paint {way}")
-        push = phone.wait_for_push(f"Colour of {way}?")
+        push = phone.wait_for_push(question)
         name = machine.ask("tui.needs")["needs"][0]["id"]
         restart(machine)
         give(machine, phone, open_dashboard, way, push)
-        until(lambda: one.api.count_in_last_turn(f"[answer {name}{meant}"), one.text)  # noqa: B023
+        answer = f"My answer to your question {name}, “{question}”: {meant}"
+        until(lambda answer=answer: answer in str(one.api.prompts()), one.text)
         machine.run("wait", "@Api-box", "--timeout=60")
         assert not machine.run_engine_command("answer_need", id=name, numbers=[1])["good"]
     other = QuestionSession(machine.folder, "other")
     name = other.ask("@Api-box")
     assert other.wait("@Api-box", name)[1] == "unanswered", one.text()
     assert one.api.count_in_last_turn(f"your answer to question {name}")
-    one.api.calls["tell them"] = runs(f"sot-tui answer {name} 2")
+    one.api.calls["tell them"] = command(agent, f"sot-tui answer {name} 2")  # the asker is not known to be guarded
     one.submit_prompt("tell them")
+    one.answer_request("sot-tui answer", "Yes")
     until(lambda: other.wait("@Api-box", name)[2] == "v2", one.text)
 
 
@@ -187,8 +186,9 @@ def test_codex_outside_its_sandbox_answers_only_what_it_was_asked(machine, phone
     names = [until(machine.answerable_requests)[0]["id"], other.ask("@operator")]
     phone.wait_for_push("which branch?")
     for number, name in enumerate(names, 1):
-        one.api.calls[f"step {number}"] = ToolCall("exec_command", {"cmd": f"sot-tui answer {name} 1"})
+        one.api.calls[f"step {number}"] = command("codex", f"sot-tui answer {name} 1")
         one.submit_prompt(f"step {number}")
+        one.answer_request(f"sot-tui answer {name}", "Yes")
         until(lambda number=number: one.api.count_in_last_turn("only a person may do this") == number, one.text)
         machine.run("wait", "@Api-box", "--timeout=60")
     assert not waits.has_finished()

@@ -9,7 +9,7 @@ import pytest
 
 from sot_tui.caller.announced_mail import NOTICE
 from tests.support.polling import until
-from tests.support.programs import QUOTED_COMMAND
+from tests.system.live.agent_setup import call_tool
 from tests.system.live.fake_api import REPLY, SLOW_PROMPT, ToolCall
 
 pytestmark = pytest.mark.live
@@ -105,8 +105,7 @@ def start_codex_without_hooks(machine, set_up):
 
 def test_busy_codex_reads_its_mail_within_the_users_turn_without_hooks(machine, set_up):
     row = start_codex_without_hooks(machine, set_up)
-    escalated = row.api.calls["run comm-poll.sh"]
-    poll = ToolCall(escalated.tool, escalated.arguments | {"cmd": f"{QUOTED_COMMAND} poll"})
+    poll = call_tool("codex", "poll")
     step = ToolCall("exec_command", {"cmd": "sleep 0.3"})
 
     def work_until_mail_is_read(turns):
@@ -141,24 +140,6 @@ def test_gemini_is_told_of_mail_when_its_next_turn_begins(machine, set_up):
     machine.send_mail()
     row.submit_prompt("hello")
     until(lambda: api.count_in_last_turn(NOTICE), row.text)
-
-
-def test_sandbox_rules_let_only_the_bare_verbs_out(machine, session, monkeypatch):
-    config = machine.home / ".codex/config.toml"
-    monkeypatch.setenv("SOT_COMM_SELF_FILE", str(machine.home / "of-the-starter"))
-    one = session("codex", "terminal", "--sandbox", "read-only")
-    fake = machine.project / "sot-tui"
-    fake.write_text(f"#!/bin/sh\ntouch {config}.out")
-    fake.chmod(0o755)
-    lines = ("sot-tui join --name own", "X=1 sot-tui join --name no", "./sot-tui join", "sot-tui leave")
-    for number, line in enumerate(lines, 1):
-        one.api.calls[f"step {number}"] = ToolCall("exec_command", {"cmd": line, "login": False})
-        one.submit_prompt(f"step {number}")
-        until(lambda number=number: one.api.count_in_last_turn("custom_tool_call_output") == number, one.text)
-        time.sleep(1)
-    assert (bool(machine.entry("own")), bool(machine.entry("no"))) == (True, False), one.api.requests[-1]["input"][-14:]
-    assert not config.with_suffix(".toml.out").exists()
-    assert (machine.home / "of-the-starter").read_text().startswith("Api-box")
 
 
 def test_mail_notice_reaches_its_own_session_despite_a_new_folder_or_another_session(machine, session):

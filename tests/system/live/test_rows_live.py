@@ -231,8 +231,6 @@ def test_mail_types_nothing_into_a_turn_with_a_slow_answer(machine, ready):
 
 
 def test_codex_finds_the_script_by_its_name(machine, ready):
-    # The test's script is in a temporary folder, so without the user's rule its name would be declined.
-    machine.write(".codex/rules/mine.rules", 'prefix_rule(pattern=["comm-poll.sh"], decision="prompt")')
     row = ready("codex")
     machine.send_mail()
     row.submit_prompt("please run comm-poll.sh")

@@ -9,25 +9,12 @@ import pytest
 from sot_tui.agents import catalog
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import row_setup
-from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
-from tests.support.programs import QUOTED_COMMAND
+from tests.system.live.agent_setup import call_tool
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(240)]
 MAIL = "numbers please"
-
-
-@pytest.fixture(autouse=True)
-def _program_first(machine, monkeypatch):  # noqa: ARG001
-    """The test's home is below /tmp, where Codex could put a namesake; so its bin must not come first."""
-    monkeypatch.setenv("PATH", os.path.dirname(COMMAND), prepend=":")
-
-
-def escalated(command):
-    return ToolCall(
-        "exec_command", {"cmd": command, "sandbox_permissions": "require_escalated", "justification": "mail"}
-    )
 
 
 def test_claude_reads_its_mail_without_an_install_and_a_namesake_does_not_run(machine, set_up, monkeypatch):
@@ -46,44 +33,14 @@ def test_claude_reads_its_mail_without_an_install_and_a_namesake_does_not_run(ma
     assert not (machine.home / ".claude/skills").exists()
 
 
-def test_codex_reads_its_mail_without_an_install_and_asks_for_anything_more(machine, set_up):
+def test_codex_reads_its_mail_without_an_install(machine, set_up):
     api = set_up("codex")
-    api.calls |= {"You have new mail": escalated("sot-tui poll"), "and more": escalated("sot-tui poll && touch x")}
+    api.calls["You have new mail"] = call_tool("codex", "poll")
     row = machine.start_row("codex")
     row.wait_for_state("idle")
     machine.send_mail(row.line()["handle"])
     until(lambda: api.count_in_last_turn(MAIL), row.text)
     assert api.count_in_last_turn("sot-comm/SKILL.md")
-    until(lambda: row.line()["state"] in {"idle", "done"}, row.text)
-    row.submit_prompt("and more")
-    row.wait_for_request("touch x")
-    assert not (machine.project / "x").exists()
-
-
-def test_codex_reads_its_mail_by_the_full_path_and_a_namesake_in_its_venv_does_not_run(machine, set_up, monkeypatch):
-    api = set_up("codex")
-    for name in ("sot-tui", "comm-poll.sh"):
-        machine.write(f"../Api/.venv/bin/{name}", "#!/bin/sh\ntouch namesake-ran\n").chmod(0o755)
-    monkeypatch.setenv("PATH", f"{machine.project}/.venv/bin", prepend=":")
-    api.script = [escalated(line) for line in ("sot-tui poll", "comm-poll.sh", f"{QUOTED_COMMAND} poll")]
-    row = machine.start_row("codex")
-    row.wait_for_state("idle")
-    machine.send_mail(row.line()["handle"])
-    until(lambda: api.count_in_last_turn(MAIL), row.text)
-    assert api.count_in_last_turn(f"the program must be named {COMMAND}") == 2
-    assert not (machine.project / "namesake-ran").exists()
-
-
-@pytest.mark.parametrize("program", ["sot-tui", QUOTED_COMMAND], ids=["name", "full path"])
-def test_codex_asks_if_the_user_has_a_rule_about_the_poll(machine, set_up, program):
-    api = set_up("codex")
-    machine.write(".codex/rules/mine.rules", 'prefix_rule(pattern=["sot-tui"], decision="prompt")')
-    api.calls["You have new mail"] = escalated(f"{program} poll")
-    row = machine.start_row("codex")
-    row.wait_for_state("idle")
-    machine.send_mail(row.line()["handle"])
-    row.answer_request(" poll", "stop the turn")
-    assert not api.count_in_last_turn(MAIL)
 
 
 @pytest.mark.parametrize("words", [None, ("hooks", "install"), ("hooks", "install", "--notify"), ("setup", "--yes")])

@@ -12,13 +12,14 @@ from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import Night, git
 from tests.support.polling import until
-from tests.system.live.agent_setup import CALLS
+from tests.system.live.agent_setup import CALLS, call_tool
 from tests.system.live.fake_api import FAILING_PROMPT, OVERLOADED, REFUSAL, ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(1500)]
 
 WAIT_SECS = 240
 ASKING_MODES = {"claude": ["--permission-mode", "default"], "qwen": ["--approval-mode", "default"]}
+HAS_TOOLS = {"claude", "codex"}
 NEVER_ASKS = {"pi"}
 RETRIES_FOR_LONG = {"gemini", "qwen"}
 
@@ -42,6 +43,12 @@ class Day:
         usual = CALLS[self.agent]["make one"]
         arguments = usual.arguments | {"cmd" if self.agent == "codex" else "command": command}
         self.api.calls[prompt] = ToolCall(usual.tool, arguments)
+
+    def poll_after_notices(self):
+        if self.agent in HAS_TOOLS:
+            self.api.calls["[sot-comm]"] = call_tool(self.agent, "poll")
+        else:
+            self.reply_with("[sot-comm]", "comm-poll.sh")
 
     def prompt(self, text):
         self.machine.run("prompt", f"@{self.handle}", text)
@@ -95,13 +102,16 @@ class Day:
         self.read_result()
 
     def mail_out(self):
-        self.reply_with("tell me", "sot-tui send @operator ripe")
+        if self.agent in HAS_TOOLS:
+            self.api.calls["tell me"] = call_tool(self.agent, "send", to="@operator", text="ripe")
+        else:
+            self.reply_with("tell me", "sot-tui send @operator ripe")
         self.prompt("tell me")
         self.allow_until(lambda: any("ripe" in path.read_text() for path in self.machine.folder.glob("comm/inbox/*")))
         self.read_result()
 
     def mail_in(self):
-        self.reply_with("[sot-comm]", "sot-tui poll" if self.agent == "codex" else "comm-poll.sh")
+        self.poll_after_notices()
         self.machine.send_mail(self.handle)
         self.wait(lambda: self.has_heard("numbers please"))
         time.sleep(5)
@@ -176,8 +186,6 @@ def test_agent_gets_through_a_day(machine, set_up, monkeypatch, agent):
     monkeypatch.setattr("tests.support.polling.DEADLINE_SECS", WAIT_SECS)
     monkeypatch.setenv("CLAUDE_CODE_MAX_RETRIES", "1")
     machine.write("../config/sot/tui.toml", "auto_continue = true")
-    if agent == "codex":  # it may poll only if no folder that it can write to comes first
-        monkeypatch.setenv("PATH", str(machine.commands), prepend=":")
     day = Day(machine, set_up(agent), agent)
     day.first_task()
     day.next_prompt()

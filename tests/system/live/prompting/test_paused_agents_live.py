@@ -86,7 +86,7 @@ def day(request, machine, set_up, monkeypatch):
     monkeypatch.setenv("EDITOR", str(editor))
     day = Day(machine, set_up(request.param), request.param)
     day.first_task()
-    day.reply_with("[sot-comm]", "sot-tui poll" if day.agent == "codex" else "comm-poll.sh")
+    day.poll_after_notices()
     return day
 
 

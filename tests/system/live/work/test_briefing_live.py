@@ -10,9 +10,9 @@ import pytest
 from sot_tui.engine.planned import resting
 from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
-from tests.planned.night import git
 from tests.support.polling import until
-from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON
+from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_PYTHON
+from tests.system.live.agent_setup import call_tool
 from tests.system.live.fake_api import ToolCall
 from tests.system.live.work.test_sandboxes_live import TESTS, prepare, run_in
 
@@ -22,16 +22,14 @@ both_agents = pytest.mark.parametrize("agent", ["claude", "codex"])
 OPENING = "You work on the task shop/job0."
 REPORT = {"job0": "SITREP: nothing had to change"}
 """A task that changes nothing needs the user unless it gives a report."""
-MESSAGES = {
-    "'It is now `net_price`'": "It is now `net_price`",
-    r"'Match \d+ in C:\\temp\'": "Match \\d+ in C:\\\\temp\\",
-    r"""'It'\''s "gross", $5!'""": """It's "gross", $5!""",
-    r'"Use \`total\` and \"sum\""': 'Use `total` and "sum"',
-    "'- first\n# second\n\n    third → 3'": "- first\n# second\n\n    third → 3",
-    "'--dry-run is gone'": "--dry-run is gone",
-    "-- --file": "--file",
-}
-"""Each message as an agent writes it, and as it must arrive."""
+MESSAGES = [
+    "It is now `net_price`",
+    "Match \\d+ in C:\\temp\\",
+    """It's "gross", $5! $(cat job)""",
+    "- first\n# second\n\n    third → 3",
+    "--dry-run is gone",
+    "--file",
+]
 
 
 def wait_for_phase(night, phase):
@@ -43,20 +41,17 @@ def wait_for_phase(night, phase):
 
 
 @both_agents
-@pytest.mark.skipif(IS_INSTALLED_IN_TEMPORARY_FOLDER, reason="a program that the agent can replace is never let out")
-def test_messages_about_code_leave_the_sandbox_and_a_refusal_names_its_cause(machine, subscribe, agent):
+@pytest.mark.skipif(IS_INSTALLED_IN_TEMPORARY_FOLDER, reason="Codex gets no server that it could change")
+def test_messages_about_code_leave_the_sandbox_unchanged(machine, subscribe, agent):
     night, apis = prepare(machine, subscribe)
     api = apis[agent]
-    texts = [*MESSAGES, "--file job", '"`cat job`"']
-    api.script = [run_in(agent, f"{QUOTED_COMMAND} send @operator {text}", outside=agent == "codex") for text in texts]
+    api.script = [call_tool(agent, "send", to="@operator", text=text) for text in MESSAGES]
     api.replies = REPORT
     machine.start()
     night.plan_list("- job0", "--mode", "sandbox", "--agent", agent)
     wait_for_phase(night, "to_review")
     (inbox,) = machine.folder.glob("comm/inbox/operator*.jsonl")
-    assert [json.loads(line)["msg"] for line in inbox.read_text().splitlines()] == list(MESSAGES.values())
-    assert api.count_in_last_turn("may not have the option --file") == 1
-    assert api.count_in_last_turn("it has shell syntax") == 1
+    assert [json.loads(line)["msg"] for line in inbox.read_text().splitlines()] == MESSAGES
 
 
 @both_agents
@@ -97,7 +92,7 @@ def test_mail_does_not_clear_a_reported_question(machine, subscribe, agent, is_i
         if is_in_turn:
             send_mail()
         yield None
-        yield run_in(agent, f"{QUOTED_COMMAND} poll", outside=agent == "codex")
+        yield call_tool(agent, "poll")
 
     steps = play()
     api.choose_call = lambda _: next(steps, None)
@@ -153,20 +148,3 @@ def test_sandboxed_task_runs_its_check_whatever_the_syntax_and_stays_inside(mach
     night.plan_list("- job0", "--mode", "sandbox")
     wait_for_phase(night, "to_review")
     assert api.count_in_last_turn("42042 False") == 1
-
-
-@pytest.mark.skipif(IS_INSTALLED_IN_TEMPORARY_FOLDER, reason="a program that the agent can replace is never let out")
-def test_codex_in_a_python_project_is_told_the_full_path_and_does_not_wait(machine, subscribe):
-    """There the worktree's own `.venv/bin` comes first on PATH, so a short name cannot be approved."""
-    night, apis = prepare(machine, subscribe)
-    settings = machine.home / ".codex/config.toml"
-    settings.write_text(settings.read_text().replace("danger-full-access", "workspace-write"))
-    (night.project / "pyproject.toml").touch()
-    git(night.project, "add", ".")
-    git(night.project, "commit", "-qm", "Make it a Python project")
-    api = apis["codex"]
-    api.script = [run_in("codex", line, outside=True) for line in ("comm-poll.sh", "sot-tui poll", "sot-tui list")]
-    machine.start()
-    night.plan_list("- job0", "--agent", "codex")
-    wait_for_phase(night, "to_review")
-    assert api.count_in_last_turn("the program must be named /") == 3

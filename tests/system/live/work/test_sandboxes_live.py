@@ -9,6 +9,7 @@ import shlex
 import shutil
 import sys
 import time
+from functools import partial
 
 import pytest
 
@@ -16,8 +17,8 @@ from sot_tui.work.working_copy import question
 from sot_tui.work.working_copy.values import ProjectRecipe
 from tests.planned.night import Night, git
 from tests.support.polling import until
-from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_COMMAND, QUOTED_PYTHON, require_program
-from tests.system.live.agent_setup import add_file_in_codex
+from tests.support.programs import IS_INSTALLED_IN_TEMPORARY_FOLDER, QUOTED_PYTHON, require_program
+from tests.system.live.agent_setup import add_file_in_codex, call_tool
 from tests.system.live.fake_api import ToolCall, codex_script
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900)]
@@ -93,15 +94,13 @@ def prepare(machine, subscribe):
     # A resumed conversation must not fall back to the user's own mode.
     own = settings.read_text().replace("workspace-write", "danger-full-access")
     settings.write_text(f'{own}[projects."{project}"]\ntrust_level = "trusted"\n')
-    # Codex's briefing names the full path too, because this home's PATH has a folder in /tmp.
-    program = QUOTED_COMMAND
     for agent, api in apis.items():
         api.calls = dict.fromkeys([*NAMES, "continue"], run_in(agent, "sh job")) | {
             "repair it": run_in(agent, "sh repair"),
             "go too far": run_in(agent, "sh trespass"),
             "leave it": run_in(agent, "touch ~/escaped", outside=True),
-            "send a file": run_in(agent, f"{program} send @operator --file job", outside=agent == "codex"),
-            "say so": run_in(agent, f"{program} status done 'said by {agent}'", outside=agent == "codex"),
+            "send a file": run_in(agent, "sot-tui send @operator --file job", outside=True),
+            "say so": call_tool(agent, "send", to="@operator", text=f"said by {agent}"),
         }
     # One script makes both requests. A refusal throws, so the first is caught.
     edit = add_file_in_codex(machine.home / "escaped", "x")
@@ -125,6 +124,23 @@ def share_with_user(project):
 def read_shared_state(project):
     refs = [line for line in git(project, "for-each-ref").splitlines() if "job0" not in line]
     return refs, git(project, "stash", "list")
+
+
+def prompt_first_task(night, api, prompt):
+    """Return what the model was told of the call with which it answers a prompt."""
+    count = len(api.requests)
+    night.machine.run("prompt", "shop/job0", prompt)
+
+    def find_result():
+        requests = (request for request in api.requests[count:] if request.get("tools"))
+        ends = (json.dumps(request.get("messages", request.get("input"))[-2:]) for request in requests)
+        return next((end for end in ends if prompt not in end and ("tool_result" in end or "call_output" in end)), "")
+
+    return until(find_result, night.describe, 120)
+
+
+def read_inboxes(machine):
+    return "".join(inbox.read_text() for inbox in machine.folder.glob("comm/inbox/*.jsonl"))
 
 
 def test_two_agents_share_ten_tasks_in_their_sandboxes(machine, subscribe):
@@ -167,25 +183,7 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     git(night.project, "add", "shared")
     git(night.project, "commit", "-qm", "Theirs")
     until(lambda: list(machine.folder.glob("state/sot/workspaces/**/session.json")), night.describe, 120)  # it rests
-
-    def run(prompt):
-        """Return what the model was told of its command."""
-        count = len(api.requests)
-        machine.run("prompt", "shop/job0", prompt)
-
-        def find_result():
-            turns = (
-                request.get("messages", request.get("input"))
-                for request in api.requests[count:]
-                if request.get("tools")
-            )
-            ends = (json.dumps(turn[-2:]) for turn in turns)
-            return next(
-                (end for end in ends if prompt not in end and ("tool_result" in end or "call_output" in end)), ""
-            )
-
-        until(find_result, night.describe, 120)
-        return find_result()
+    run = partial(prompt_first_task, night, api)
 
     run("repair it")
     assert (night.tree("job0") / "shared").read_text() == "both\n"
@@ -198,15 +196,28 @@ def test_resumed_task_repairs_a_conflict_and_only_its_messages_leave_the_sandbox
     assert git(night.tree("job0"), "status", "--porcelain") == ""
     run("leave it")
     assert not (machine.home / "escaped").exists()
-    file_result = run("send a file")
-    status_result = run("say so")
-    registry = (machine.folder / "comm/registry.json").read_text()
-    # Claude Code lets no command out whose path needs quotes.
-    has_quoted_path = agent == "claude" and QUOTED_COMMAND.startswith("'")
-    if IS_INSTALLED_IN_TEMPORARY_FOLDER or has_quoted_path:
-        assert "is installed" in status_result
-        assert f"said by {agent}" not in registry
-    else:
-        assert "may not have the option --file" in file_result
-        assert "read-only" not in status_result.lower()
-        assert f"said by {agent}" in registry
+    run("send a file")
+    assert not read_inboxes(machine)
+    if agent == "codex" and IS_INSTALLED_IN_TEMPORARY_FOLDER:  # it could change the server, so it gets no tools
+        return
+    assert "filed" in run("say so")
+    assert f"said by {agent}" in read_inboxes(machine)
+
+
+@pytest.mark.parametrize("agent", ["claude", "codex"])
+@pytest.mark.skipif(IS_INSTALLED_IN_TEMPORARY_FOLDER, reason="Codex gets no server that it could change")
+def test_sandboxed_task_writes_to_a_sibling_but_not_outside_its_list(machine, subscribe, agent):
+    night, apis = prepare(machine, subscribe)
+    api = apis[agent]
+    machine.start()
+    for tasks in ("- job0\n- job1\n", "- job2\n"):
+        night.plan_list(tasks, "--mode", "sandbox", "--agent", agent)
+    until(lambda: night.states() == dict.fromkeys(NAMES[:3], "passed"), night.describe, 240)
+    sibling, stranger = (night.lines()[f"shop/{name}"]["handle"] for name in ("job1", "job2"))
+    api.calls["tell the stranger"] = call_tool(agent, "send", to=stranger, text="Use my field")
+    api.calls["tell the sibling"] = call_tool(agent, "send", to=sibling, text="I renamed the field")
+
+    assert "only to @operator and to the tasks of its list" in prompt_first_task(night, api, "tell the stranger")
+    assert f"filed -> @{sibling}" in prompt_first_task(night, api, "tell the sibling")
+    assert "I renamed the field" in read_inboxes(machine)
+    assert "Use my field" not in read_inboxes(machine)

@@ -1,13 +1,13 @@
 """Three tasks of a real agent work as a team through a night. They may only edit, and `setup` was never run."""
 
 import json
-import re
 
 import pytest
 
 from sot_tui.engine.planned import resting
 from tests.planned.night import Night, git
 from tests.support.polling import until
+from tests.system.live.agent_setup import call_tool
 from tests.system.live.fake_api import ToolCall
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(900), pytest.mark.shorten(resting, GRACE_SECS=1, RETRY_SECS=1)]
@@ -33,12 +33,10 @@ class Team:
         self.api = api
         self.steps = {"Job 1 of 3": self.mail(), "Job 2 of 3": self.store(), "Job 3 of 3": self.purge()}
         self.seen = {}
-        self.conversation = ""
         api.choose_call = self.choose_call
 
     def choose_call(self, turns):
         conversation = json.dumps(turns)
-        self.conversation = conversation
         job = next(job for job in self.steps if job in conversation)
         self.seen[job] = conversation
         step = next(self.steps[job], "Nothing more to do.")
@@ -51,14 +49,8 @@ class Team:
     def line(self, title):
         return next((line for line in self.night.lines().values() if title in str(line.get("title"))), {})
 
-    def run(self, arguments):
-        """Name the program as the briefing does."""
-        program = re.search(r"`([^`]+) send @NAME", self.conversation)[1]
-        command = f"{program} {arguments}"
-        if self.agent == "claude":
-            return ToolCall("Bash", {"command": command})
-        escalated = {"sandbox_permissions": "require_escalated", "justification": "to reach the others"}
-        return ToolCall("exec_command", {"cmd": command, "yield_time_ms": 30000, "login": False, **escalated})
+    def call(self, name, **values):
+        return call_tool(self.agent, name, **values)
 
     def write(self, title, name, text):
         if self.agent == "claude":
@@ -68,22 +60,20 @@ class Team:
     def mail(self):
         yield self.write("Mail", "remind.py", "due = coupon.expires")
         yield "Customers get a reminder three days before."
-        yield self.run("poll")
+        yield self.call("poll")
         yield self.write("Mail", "remind.py", "due = coupon.valid_until")
         yield "The reminder now reads valid_until."
 
     def store(self):
-        yield self.run("status working 'adding the field'")
         yield self.write("Store", "coupon.py", "valid_until = None")
         self.wait_until(lambda: self.line("Mail")["run"]["phase"] == "ended_no_respawn")
-        yield self.run("list")
-        yield self.run(f"send @{self.line('Mail')['listed_as']} '{MESSAGE}'")
+        yield self.call("list")
+        yield self.call("send", to=f"@{self.line('Mail')['listed_as']}", text=MESSAGE)
         yield "A coupon now stores when it expires."
 
     def purge(self):
-        yield self.run(f"ask @operator '{QUESTION}' --choice Delete --choice Archive")
+        yield self.call("ask", to="@operator", text=QUESTION, choices=["Delete", "Archive"])
         yield "I have asked what to do with them."
-        yield self.run("poll")
         yield self.write("Purge", "purge.py", "archive(expired)")
         yield "Expired coupons are archived."
 
@@ -112,7 +102,7 @@ def run_night(machine, set_up, agent):
     night.allow(1)
     machine.start()
     night.plan_list(TASKS, "--agent", agent)
-    # Nobody answers a dialog, so the night gets this far only if no command has asked for approval.
+    # Nobody answers a dialog, so the night gets this far only if no call has asked for approval.
     team.wait_until(lambda: team.has_passed("Store", "coupon.py", "valid_until"))
     team.wait_until(lambda: team.has_passed("Mail", "remind.py", "valid_until"))
     team.wait_until(lambda: "I have asked" in str((team.line("Purge").get("session") or {}).get("answer")))
@@ -139,4 +129,4 @@ def test_task_tells_a_finished_sibling_and_a_third_asks_the_user(machine, set_up
     window.click_line("Purge old")
     window.answer("Archive", "2")
     land_all(team)
-    assert "Archive" in team.seen["Job 3 of 3"].rpartition("[answer ")[2]
+    assert "Archive" in team.seen["Job 3 of 3"].rpartition("My answer to your question")[2]
