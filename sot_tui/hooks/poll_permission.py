@@ -6,13 +6,11 @@ never run. Claude Code still applies the user's deny and ask rules.
 
 from __future__ import annotations
 
-import os
 import shlex
 
 from sot_tui.agents import catalog
 from sot_tui.agents.sandboxes.interface import SANDBOX_VARIABLE
 from sot_tui.agents.talk import poll_command, trusted_program
-from sot_tui.base import program
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks.hook_input import ALLOWED_CHECK_VARIABLE
@@ -52,8 +50,12 @@ def read_shell_command(event: HookInput) -> str:
 
 
 def build_approved_poll(environ: Mapping[str, str]) -> str:
-    """Return the command that runs in place of a poll."""
-    return shlex.join((_choose_program(environ), "poll"))
+    """Return the command that runs in place of a poll. It ignores Python's variables, which a hook cannot see."""
+    if workspace := environ.get("SOT_WORKSPACE_ROOT"):
+        launcher = trusted_program.get_launcher_path(environ)
+        if not trusted_program.find_writable_folders(environ, workspace).holds(launcher):
+            return shlex.join((launcher, "poll"))
+    return shlex.join((*trusted_program.ISOLATED_PYTHON, "-m", "sot_tui", "poll"))
 
 
 def _get_tool_input(event: HookInput) -> HookInput:
@@ -72,14 +74,3 @@ def _approve_command(line: str, environ: Mapping[str, str], agent: str) -> str:
         return ""
     # Under the shell's name it matches none of the commands that the user's settings let out of the sandbox.
     return shlex.join(("/bin/sh", "-c", line)) if environ.get(SANDBOX_VARIABLE) else line
-
-
-def _choose_program(environ: Mapping[str, str]) -> str:
-    """Return the program's full path, or the launcher's if a variable could load the agent's code into the program."""
-    if workspace := environ.get("SOT_WORKSPACE_ROOT"):
-        writable = trusted_program.find_writable_folders(environ, workspace)
-        launcher = trusted_program.get_launcher_path(environ)
-        is_launcher_sound = os.path.exists(launcher) and not writable.holds(launcher)
-        if is_launcher_sound and trusted_program.find_variable_that_loads_code(environ, writable):
-            return launcher
-    return program.stable_executable_path(environ)

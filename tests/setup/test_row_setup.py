@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import re
 import tomllib
 from pathlib import Path
@@ -181,7 +182,8 @@ def before_command(box, command, *, row=True, **more):
 @pytest.mark.parametrize("command", ["comm-poll.sh", "sot-tui poll", " sot-tui poll\n", f"{QUOTED_COMMAND} poll"])
 def test_poll_alone_on_its_line_is_allowed_and_runs_this_program(box, command):
     answer = before_command(box, command)
-    assert (answer["permissionDecision"], answer["updatedInput"]) == ("allow", {"command": f"{QUOTED_COMMAND} poll"})
+    isolated_poll = shlex.join((*trusted_program.ISOLATED_PYTHON, "-m", "sot_tui", "poll"))
+    assert (answer["permissionDecision"], answer["updatedInput"]) == ("allow", {"command": isolated_poll})
     assert before_command(box, command, agent_id="a1")["permissionDecision"] == "deny"
 
 

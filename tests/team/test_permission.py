@@ -45,9 +45,9 @@ def approve(line, **options):
 @pytest.mark.usefixtures("home")
 def test_task_may_talk_only_to_the_user_and_its_own_list(day):
     assert [to for to in ("@bob", "@operator", "@eve", "@far", "@nobody") if day.may_write(to)] == ["@bob", "@operator"]
-    assert (day.refusal("list"), day.refusal("poll")) == ("", "")
+    assert (day.refusal("list"), day.refusal("poll"), day.refusal("status", state="working")) == ("", "", "")
     for tool, values in {"show": {"name": "@bob"}, "plan": {"tasks": "- More"}, "review": {}}.items():
-        assert "a planned task may only" in day.refusal(tool, **values)
+        assert "a planned task may call only" in day.refusal(tool, **values)
 
 
 @pytest.mark.usefixtures("home")

@@ -57,6 +57,14 @@ def test_anything_else_is_refused_with_the_command_that_asks_the_user(day, tool,
     assert f"run `{command}` in your shell" in day.refusal(tool, **values)
 
 
+@pytest.mark.parametrize("program", ["claude", "pi", "none"])
+def test_answer_is_shown_unasked_only_if_it_cannot_quote_what_the_reader_may_not_read(day, program):
+    day.add_agent("bob", day.shop, program)
+    assert day.refusal("show", name="@bob") == ""
+    write_settings(day, deny=["Read(./.env)"])
+    assert "it is not known which files" in day.refusal("show", name="@bob")
+
+
 def test_mistake_that_the_command_would_repeat_is_not_sent_to_the_user(day):
     assert day.refusal("answer", id="3fa9c210", text="1") == "nobody has asked you a question with the id 3fa9c210"
 

@@ -33,7 +33,7 @@ async def test_reference_client_gets_the_tools_and_the_address(tmp_path):
     async with connect(tmp_path) as client:
         listed = (await client.list_tools()).tools
         assert client.instructions.startswith("Your address is now @ann.")
-    assert [tool.name for tool in listed] == ["poll", "list", "show", "send", "ask", "answer", "review", "plan"]
+    assert " ".join(tool.name for tool in listed) == "poll list show send ask answer status review plan"
     assert [tool.name for tool in listed if tool.annotations.read_only_hint] == ["poll", "list", "show"]
 
 

@@ -24,6 +24,7 @@ from sot_tui.comm import inbox
 from sot_tui.engine.client import EventTopic
 from sot_tui.engine.mail.admission import admit_mail
 from sot_tui.engine.mail.turn_notices import TurnNotifier
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
 from sot_tui.fleet import notice_policy
 from sot_tui.fleet.lifecycle.status import explain_why_mail_must_wait
@@ -169,7 +170,7 @@ class MailNoticeService:
         batch.not_before = now + min(MAX_RETRY_SECS, FIRST_RETRY_SECS * 2 ** min(batch.tries, 9))
         batch.tries += 1
         try:
-            description = await self._send_mail_notice(session, count)
+            description = await self._send_mail_notice(handle, session, count)
             succeeded = True
         except OSError as error:
             description = f"not told of its mail by its {session.channel}: {error.strerror or error}"
@@ -226,7 +227,7 @@ class MailNoticeService:
         batch.count = count
         return count if announced_mail.has_mail_since_last_notice(self._home, session.id, count) else None
 
-    async def _send_mail_notice(self, session: Session, count: inbox.UnreadCount) -> str:
+    async def _send_mail_notice(self, handle: str, session: Session, count: inbox.UnreadCount) -> str:
         """Tell an agent session that it has new mail, and return a description for the log. Raises OSError."""
         if session.channel == BY_SIGNAL_FILE:
             await self._blocking(
@@ -234,6 +235,9 @@ class MailNoticeService:
             )
             return "told it through its hook"
         by_server = session.channel == BY_SERVER
+        agent = get_roster(self._core.fleet).at_address(handle)
+        if not (by_server or session.transcript) and agent.row:
+            return await self._send_notice_as_prompt(agent.id, session, count)
 
         def queue_notice() -> str:
             if not announced_mail.try_claim_unread_mail_notice(self._home, session.id, count):
@@ -254,6 +258,16 @@ class MailNoticeService:
 
         run_in_thread = self._sessions.run_in_server_thread if by_server else self._blocking
         return await run_in_thread(queue_notice)
+
+    async def _send_notice_as_prompt(self, agent_id: str, session: Session, count: inbox.UnreadCount) -> str:
+        """Codex's own queue takes nothing before the first turn has created the log. Raises OSError."""
+        if not await self._blocking(announced_mail.try_claim_unread_mail_notice, self._home, session.id, count):
+            return ""
+        result = await self._core.get(PromptDispatcher).send_prompt(agent_id, announced_mail.NOTICE, "")
+        if not result.succeeded:
+            await self._blocking(announced_mail.forget_last_mail_notice, self._home, session.id)
+            raise ConnectionError(result.message)
+        return "told it by a prompt"
 
     def _queue_via_server(self, session: Session) -> bool:
         server = self._find_server(session)

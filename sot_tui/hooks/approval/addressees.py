@@ -50,16 +50,20 @@ def find_addresses_written_to(home: CommHome, environ: Mapping[str, str], call: 
     return addresses - {recipients.read_user_address(home, environ)}
 
 
-def find_sender_and_recipient(fleet: Fleet, environ: Mapping[str, str], address: str) -> tuple[AgentView, AgentView]:
-    """Return the agent that has this environment, and the one at `address`. Raises RefusedError."""
-    roster = get_roster(fleet)
-    sender = roster.find_in_terminal(environ["SOT_WORKSPACE_ID"])
-    recipient = roster.find(address)
-    if sender is None:
+def find_caller(fleet: Fleet, environ: Mapping[str, str]) -> AgentView:
+    """Return the agent that has this environment. Raises RefusedError."""
+    caller = get_roster(fleet).find_in_terminal(environ["SOT_WORKSPACE_ID"])
+    if caller is None:
         raise RefusedError("your own terminal is not listed")
+    return caller
+
+
+def find_recipient(fleet: Fleet, address: str) -> AgentView:
+    """Raises RefusedError."""
+    recipient = get_roster(fleet).find(address)
     if recipient is None or recipient.address != address:
         raise RefusedError(f"@{sanitize_line(address, _NAME_CHARS)} is none of the addresses that list shows here")
-    return sender, recipient
+    return recipient
 
 
 def _read_address_book(home: CommHome) -> registry.Registry:

@@ -43,9 +43,7 @@ class ProjectLimits:
     def check_call(self, call: ToolCall, *, is_planning: bool) -> None:
         """Refuse a call that leaves these limits."""
         if call.verb == "show":
-            marks = UserPreferencesFile(self._home, self._environ).read()
-            fleet = addressees.wait_for_fleet(self._home, self._environ)
-            self._check_project(agent_names.resolve_agent_or_task(fleet, marks, call.operands["name"]))
+            self._check_showing(call.operands["name"])
         elif call.is_message:
             fleet = addressees.wait_for_fleet(self._home, self._environ)
             for address in addressees.find_addresses_written_to(self._home, self._environ, call):
@@ -53,8 +51,18 @@ class ProjectLimits:
                     raise RefusedError(_MAY_ONLY_READ)
                 self._check_message_to(fleet, address, call.whole_text)
 
+    def _check_showing(self, name: str) -> None:
+        fleet = addressees.wait_for_fleet(self._home, self._environ)
+        marks = UserPreferencesFile(self._home, self._environ).read()
+        shown = agent_names.resolve_agent_or_task(fleet, marks, name)
+        self._check_project(shown)
+        if shown.row:  # its answer could quote a file, just as its message could
+            reader = addressees.find_caller(fleet, self._environ)
+            denied_files.check_message(self._home, self._environ, shown, reader, "")
+
     def _check_message_to(self, fleet: Fleet, address: str, text: str) -> None:
-        sender, recipient = addressees.find_sender_and_recipient(fleet, self._environ, address)
+        sender = addressees.find_caller(fleet, self._environ)
+        recipient = addressees.find_recipient(fleet, address)
         self._check_project(sender)
         self._check_project(recipient)
         recipients_rights = self._read_rights(recipient)

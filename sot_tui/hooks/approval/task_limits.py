@@ -1,4 +1,4 @@
-"""What a planned task may do without a question: list, and write to the user and to the tasks of its own list."""
+"""What a planned task may do without a question: list, set its status, and write to the user and to its own list."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ if TYPE_CHECKING:
 
 def check_call(home: CommHome, environ: Mapping[str, str], task: TaskInList, call: ToolCall) -> None:
     """Raises SotError unless the task may make the call."""
-    if call.verb == "list":
+    if call.verb in {"list", "status"}:
         return
     if not call.is_message:
-        raise RefusedError("a planned task may only poll, list, send, ask and answer")
+        raise RefusedError("a planned task may call only poll, list, status, send, ask and answer")
     sibling_rows = {sibling.row for sibling in task.siblings}
     fleet = addressees.wait_for_fleet(home, environ)
     for address in addressees.find_addresses_written_to(home, environ, call):
-        sender, recipient = addressees.find_sender_and_recipient(fleet, environ, address)
+        recipient = addressees.find_recipient(fleet, address)
         if not (recipient.row and recipient.row.id in sibling_rows):
             raise RefusedError("a planned task may write only to @operator and to the tasks of its list")
-        denied_files.check_message(home, environ, sender, recipient, call.whole_text)
+        denied_files.check_message(home, environ, addressees.find_caller(fleet, environ), recipient, call.whole_text)

@@ -10,9 +10,9 @@ from sot_tui.agents.channels import mail_signals
 from sot_tui.agents.report import FILE, StatusReport
 from sot_tui.agents.sessions.session import BY_QUEUE, BY_SERVER, BY_SIGNAL_FILE, INTERRUPTED, Session
 from sot_tui.caller import announced_mail
-from sot_tui.caller.server_notice import build_server_notice
 from sot_tui.comm import inbox
 from sot_tui.engine.mail import notices as mail_notices
+from sot_tui.engine.prompts.dispatcher import PromptDispatcher
 from sot_tui.fleet.values.mail import InboxSummary
 from tests.support.simulated_engine import run_inline
 from tests.support.state_scene import (
@@ -115,6 +115,20 @@ async def test_no_turn_is_started_in_a_session_that_is_busy_or_notified_another_
     assert notices.calls == []
 
 
+@pytest.mark.parametrize(("is_taken", "tries"), [(True, 1), (False, 2)])
+async def test_codex_without_a_server_or_a_log_gets_the_notice_as_a_prompt(scene, is_taken, tries):
+    notices = Notices(scene, IDLE._replace(channel=BY_QUEUE), make_row(agent="codex"))
+    prompts = []
+
+    async def send_prompt(_agent, text, _id):
+        prompts.append(text)
+        return SimpleNamespace(succeeded=is_taken, message="")
+
+    notices.core.provide(PromptDispatcher, SimpleNamespace(send_prompt=send_prompt))
+    await notices.run_for(mail_notices.FIRST_RETRY_SECS * 2)
+    assert prompts == [announced_mail.NOTICE] * tries
+
+
 @pytest.mark.parametrize("is_announced", [True, False])
 async def test_signal_file_is_not_touched_for_mail_that_was_already_announced(scene, is_announced):
     notices = Notices(scene, IDLE._replace(channel=BY_SIGNAL_FILE))
@@ -161,7 +175,7 @@ async def test_busy_session_is_told_once_within_its_turn_and_no_hook_repeats_tha
         notices.core.update_fleet(mail={"h": InboxSummary(unread=0, total=1)})
         notices.set_turn(None, IDLE)
         await asyncio.sleep(30)
-    assert (notices.added, notices.calls) == ([("u1", build_server_notice(notices.core.fleet.sessions["h"]))], [])
+    assert (notices.added, notices.calls) == ([("u1", announced_mail.NOTICE)], [])
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,6 @@
 """Which commands a hook approves as a plain read of mail."""
 
 import os
-import shlex
 from pathlib import Path
 from unittest import mock
 
@@ -9,14 +8,12 @@ import pytest
 
 from sot_tui.agents.talk import trusted_program
 from sot_tui.agents.talk.trusted_program import WritableFolders
-from sot_tui.base.program import executable_path
 from sot_tui.comm.home import CommHome
 from sot_tui.hooks import poll_permission
 from sot_tui.hooks.approval import plan_mode
 from sot_tui.hooks.hook_input import HookInput
 
 pytestmark = pytest.mark.guard
-FULL_PATH = shlex.quote(executable_path())
 
 
 @pytest.mark.parametrize(
@@ -36,20 +33,21 @@ def test_only_a_plain_poll_by_the_main_agent_is_approved(fields, is_approved):
 
 
 @pytest.mark.parametrize(
-    ("fields", "program", "is_approved"),
+    ("fields", "is_rewritten", "is_approved"),
     [
-        ({}, FULL_PATH, True),
-        ({}, "sot-tui", False),
-        ({"agent_id": "a"}, FULL_PATH, False),
+        ({}, True, True),
+        ({}, False, False),
+        ({"agent_id": "a"}, True, False),
     ],
 )
 def test_dialog_in_plan_mode_is_answered_only_for_the_rewritten_poll(
-    comm_home, tmp_path, monkeypatch, fields, program, is_approved
+    comm_home, tmp_path, monkeypatch, fields, is_rewritten, is_approved
 ):
     monkeypatch.setenv("SOT_WORKSPACE_ID", "ws-1")
     monkeypatch.setenv("SOT_WORKSPACE_ROOT", str(tmp_path))
     comm_home.mkdir()
-    event = HookInput({"tool_name": "Bash", "tool_input": {"command": f"{program} poll"}, **fields})
+    command = poll_permission.build_approved_poll(os.environ) if is_rewritten else "sot-tui poll"
+    event = HookInput({"tool_name": "Bash", "tool_input": {"command": command}, **fields})
     assert bool(plan_mode.answer_request(CommHome(str(comm_home)), os.environ, event)) == is_approved
 
 
