@@ -123,7 +123,9 @@ def test_verb_run_through_the_entry_point_loads_no_heavy_modules(verb: str, comm
     names = [line.rpartition("|")[2].strip() for line in ran.stderr.splitlines() if line.startswith("import time:")]
     ours = names[names.index("sot_tui") :]  # what stands before it, the interpreter loads for itself
     assert cli.subcommand_module_name(verb) in ours
-    _check(ours, ROOMS["verbs"]._replace(never=HEAVY))
+    # Without arguments, `review` must find out whether an agent runs it, and so reads the agents' definitions.
+    never = HEAVY - {"tomllib"} if verb == "review" else HEAVY
+    _check(ours, ROOMS["verbs"]._replace(never=never))
 
 
 def test_package_files_hold_only_a_docstring() -> None:
