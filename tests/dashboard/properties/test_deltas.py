@@ -218,7 +218,7 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     hidden_rows=st.tuples(TEXT),
     idle_exchanges=st.none() | st.tuples(st.tuples(TEXT, TEXT)),
     proposals=mapping(st.builds(Proposal, *[TEXT] * 4, NUMBER, TEXT, TEXT, TEXT, st.just(()), st.booleans())),
-    proposed_reviews=mapping(st.builds(Proposal, *[TEXT] * 4, NUMBER, reviewer=TEXT, has_review_started=st.booleans())),
+    proposed_reviews=mapping(st.builds(Proposal, *[TEXT] * 4, NUMBER, tasks=st.just(()), reviewer=TEXT)),
     offers=mapping(st.builds(Offer, *[TEXT] * 5, NUMBER, st.tuples(st.builds(OfferedTask, TEXT, TEXT, TEXT)))),
     missing_folders=mapping(st.builds(MissingFolder, st.booleans(), st.booleans(), st.none())),
     keeps_decisions=st.booleans(),
