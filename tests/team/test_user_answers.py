@@ -45,7 +45,7 @@ def test_answer_to_ask_is_one_prompt_and_no_mail_but_wait_and_the_thread_have_it
     until(lambda: prompt in heard(night), night.describe)
 
     assert QuestionSession(machine.folder, "script").wait("@operator", need["id"]) == (0, "answered", "No")
-    (message,) = machine.run_engine_command("open_mail", handle=need["handle"])["messages"]
+    (message,) = machine.run_engine_command("open_mail", handle=need["handle"])["letters"]
     assert message["text"].startswith(f"[answer {need['id']} 2] No")
     assert message["read"]
 

@@ -3,6 +3,7 @@
 import pytest
 
 from sot_tui.agents.channels.effects import ALLOW_ONCE, DENY
+from sot_tui.agents.report import StatusReport
 from sot_tui.agents.sessions.session import Session
 from sot_tui.engine.client import AnswerAgentRequest, AnswerDialog, TerminalDialogContent
 from sot_tui.fleet.values.requests import PendingAgentRequest
@@ -10,7 +11,7 @@ from sot_tui.screens.answers import questions
 from sot_tui.screens.list import replying
 from sot_tui.screens.terminals.question_placement import ShownQuestionState
 from tests.dashboard.unit.list_window import Window, change, change_row, clock
-from tests.support.screens.fleets import DIALOG, NOW
+from tests.support.screens.fleets import DIALOG, NOW, agents, entry
 
 __all__ = ["clock"]
 
@@ -155,3 +156,13 @@ async def test_reply_key_writes_no_prompt_if_the_agent_wants_a_text_answer_or_ta
     window.scene.make_peers("api")
     change_row(window.scene, "api", foreground_program="")
     assert not replying.list_agents_to_prompt(window.selection, accepts_free_text=False)
+
+
+async def test_reply_key_writes_a_prompt_for_a_question_that_has_ended_a_turn():
+    window = Window({"api": "o"}, "api")
+    asking = entry(workspace_id="api", state="blocked", question="Which list?", summary="Which list?")
+    change(window.scene, registry_entries=agents({"api-box": asking}))
+    change_row(window.scene, "api", report=StatusReport())
+    window.refresh()
+    assert window.entry("api").agent.status(NOW).fact == "question"
+    assert replying.list_agents_to_prompt(window.selection, accepts_free_text=False)
