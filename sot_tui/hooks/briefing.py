@@ -36,6 +36,7 @@ _SEND = (
     "it needs. Send no thanks."
 )
 _ASK = "If you need something back, such as a review: `sot-tui ask @ADDRESS 'request'`."
+_REVIEW = "For a review by a Codex or Claude Code that is not running: `sot-tui review --by codex` or `--by claude`."
 _WAIT = "Then end your turn, and the answer will wake you."
 _ANSWER = "If a message begins with `[question ID`, reply with `sot-tui answer ID --text 'your answer'`."
 _PLAN = (
@@ -73,7 +74,7 @@ def _describe_commands(definition: AgentDefinition) -> list[str]:
     read_mail = _READ_MAIL if is_protocol_agent else _READ_TYPED_MAIL
     if is_protocol_agent and not definition.server:
         read_mail = f"{read_mail} {_SAME_SCRIPT}"
-    return [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _PLAN]
+    return [_LIST, _SEND, ask, f"{read_mail} {_ANSWER}", _REVIEW, _PLAN]
 
 
 def _describe_project(folder: str) -> Iterator[str]:

@@ -23,6 +23,7 @@ _CHANGED_ON_PURPOSE = {
 }
 """These tasks changed nothing and gave no report, so they now need the user."""
 _CHANGED_ON_PURPOSE.add(("hooks", "--sandbox"))  # it installed rules that let Codex out of its sandbox
+_CHANGED_ON_PURPOSE.add(("python -m", "sot_tui.hooks.task_permission"))  # without it, an earlier helper asks the user
 
 
 def find_lost_facts(release, part, observed):
