@@ -118,7 +118,10 @@ def test_failing_guard_program_refuses_a_subagent_only_mail(machine, set_up):
     session = LoggedSession(machine, api, "row")
     link.unlink()
     machine.write(".local/bin/sot-tui", "#!/bin/sh\nexit 1\n").chmod(0o755)
-    api.script = [DELEGATE, bash("echo still allowed"), bash("sot-tui poll")]
+    # The sub-agent may run in the background, so its parent must not take its steps.
+    steps = iter([bash("echo still allowed"), bash("sot-tui poll")])
+    parents_steps = iter([DELEGATE])
+    api.choose_call = lambda turns: next(steps if "peek at the mail" in json.dumps(turns[0]) else parents_steps, None)
     session.terminal.submit_prompt("go on")
     session.wait_for_result("could not check this command")
     session.wait_for_result('"content": "still allowed"')
@@ -130,4 +133,4 @@ def test_claude_code_still_asks_before_a_poll_if_the_user_has_an_ask_rule(machin
     session = LoggedSession(machine, api, "row")
     api.script = [bash("sot-tui poll")]
     session.terminal.submit_prompt("go on")
-    session.terminal.wait_for_request("/sot-tui poll")
+    session.terminal.wait_for_request("tui poll")

@@ -121,7 +121,11 @@ def test_question_is_answered_by_an_agent_with_a_denied_file(office, agent):
         f'permissions.careful.filesystem."{folder}/private.txt" = "deny"\n'
     )
     replace_codex_mode(office.machine, profile)
-    assert_answers(office, office.start(agent, "ann", folder=folder), start_peer(office))
+    one = office.start(agent, "ann", folder=folder)
+    # Codex then has no server, so only the log of a first turn shows a peer that it is guarded.
+    office.machine.send_mail("ann")
+    office.wait_until_read(one, "numbers please")
+    assert_answers(office, one, start_peer(office))
 
 
 @both_agents
