@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from typing import Any
 
-_TIMEOUT_SECS = 4.0
+_TIMEOUT_SECS = 30.0
+"""Only a call of a tool waits for it. On a busy machine, giving up early would turn a message into a question."""
 _READ_ONLY = frozenset({"readOnly", "read-only"})
 _SANDBOXES = frozenset({*_READ_ONLY, "workspaceWrite", "workspace-write"})
 """Each as the server and as the log spell it."""
