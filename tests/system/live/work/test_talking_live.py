@@ -178,8 +178,9 @@ def test_subagent_is_refused(office, words):
 @both_agents
 def test_message_to_another_project_or_an_unguarded_agent_is_left_to_the_user(office, agent):
     git(office.machine.folder, "init", "-q", "Other")
-    one = office.start(agent, "ann")
+    # It starts first, since a running Claude Code could overwrite the note that its folder is trusted.
     office.start(agent, "far", folder=office.machine.folder / "Other")
+    one = office.start(agent, "ann")
     office.start(agent, "wild", *UNGUARDED[agent])
     assert "not in your project" in office.call(one, "show", name="@far")
     for address, cause in (("far", "not in your project"), ("wild", "not known to have a sandbox")):
