@@ -56,16 +56,17 @@ class AgentToAgentQuestion(NamedTuple):
         return f"{title}…" if len(self.text) > MAX_CHOICE_CHARS else title
 
     @property
-    def shell_command_to_answer(self) -> str:
-        """The shell command that answers this question."""
-        return f"sot-tui answer {self.id} {'NUMBER, or ' if self.choices else ''}--text 'your words'"
+    def how_to_answer(self) -> str:
+        """It holds for an agent with our tools, and for any other reader."""
+        command = f"sot-tui answer {self.id} {'NUMBER, or ' if self.choices else ''}--text 'your words'"
+        return f"call the sot tool answer, or without it run {command}"
 
     @property
     def body(self) -> str:
         """The question encoded as a message body."""
         escaped = (re.sub(r'["\\]', r"\\\g<0>", choice) for choice in self.choices)
         choices = "".join(f' {number}="{choice}"' for number, choice in enumerate(escaped, 1))
-        return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.shell_command_to_answer})"
+        return f"[question {self.id}{choices}] {self.text}{_ANSWER_HINT}{self.how_to_answer})"
 
     def parse_answer(self, text: str) -> QuestionReply:
         """Convert typed text into an answer to this question.

@@ -132,7 +132,7 @@ def _build_finished_turn(
         file=file,
         folder=folder,
         title="",
-        role=events.USER,
+        role=events.MAIL if first.kind == events.MAIL else events.USER,
         text=prompt,
         line=first.line,
         at=parse_timestamp(first.timestamp) or ended_at,

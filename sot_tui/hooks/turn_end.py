@@ -158,7 +158,7 @@ def _build_question_reminder(
         if not scratch.file_exists(home, marker_file)
     }
     lines = (
-        f"@{question.asker} is waiting for your answer to question {question.id}: {question.shell_command_to_answer}"
+        f"@{question.asker} is waiting for your answer to question {question.id}: {question.how_to_answer}"
         for question in unreminded.values()
     )
     return _ReasonToContinueTurn("\n".join(lines), tuple((marker_file, "") for marker_file in unreminded))

@@ -67,7 +67,7 @@ def test_review_starts_on_yes_and_its_findings_arrive_as_mail_despite_restarts(n
     assert "+total = 1" in prompt
     assert "\n@shop: the rounding\n" in prompt
     assert "PRIVATE_WORDS" not in prompt
-    until(lambda: night.lines()["shop"]["review"]["open_findings"] == 0)
+    until(lambda: not night.lines()["shop"].get("review"))
     assert list(night.lines().keys() - {"you"}) == ["shop"]
     assert len(git(night.project, "worktree", "list").splitlines()) == 1
 

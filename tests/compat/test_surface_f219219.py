@@ -1,4 +1,4 @@
-"""What f219219 added still works: messages without approval, their setting, and `merge --accepted`.
+"""What f219219 added still works: the poll without approval, and `merge --accepted`.
 
 `test_surface_names.py` holds the keys `<` and `>` to the same record.
 """
@@ -42,12 +42,10 @@ def observe_approval(midnight, line):
     return {answer["hookSpecificOutput"]["permissionDecision"], *key_paths(answer)}
 
 
-def test_agent_talks_without_approval_unless_the_setting_is_off(midnight):
+def test_poll_is_still_approved_and_the_other_commands_have_become_tools(midnight):
     observed = {line: observe_approval(midnight, line) for line in AGENT_CALLS}
-    assert find_lost_facts_since("f219219", "approvals", observed) == []
-    midnight.write(".config/sot/tui.toml", "auto_approve_messages = false\n")
-    observed = {line: observe_approval(midnight, line) for line in ("poll", "list", "send @operator hello")}
-    assert find_lost_facts_since("f219219", "approvals switched off", observed) == []
+    assert [line for line, facts in observed.items() if facts != {"left to the agent"}] == ["poll"]
+    assert "poll" not in {line for _, line, _ in find_lost_facts_since("f219219", "approvals", observed)}
 
 
 def test_merge_accepted_keeps_its_exit_codes_and_lands_only_the_accepted_task(midnight):

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from bench.shared.transcripts import RECORDINGS_FOLDER, write_transcript
+from sot_tui.agents.transcripts.events import MAIL, USER
 from sot_tui.base.clock import SystemClock
 from sot_tui.comm.home import CommHome
 from sot_tui.history import finished
@@ -64,6 +65,13 @@ def test_finished_turns_of_several_days_are_grouped_by_period_and_project(home, 
     assert (first.hit.text, first.answer, first.files) == ("task /a", "done /a", ("notes.md",))
     assert first.secs == first.ended - first.hit.at > 0
     assert (second.hit.text, second.files) == ("Second\nMailed", ())
+
+
+def test_turn_that_a_message_began_is_not_put_down_to_the_user(home):
+    log = write_transcript(home, "claude", "/a", "task", NOON)
+    log.write_text(log.read_text().replace("Second", "[sot-comm] you have mail"))
+    second, first = groups()[0].turns
+    assert [(turn.hit.role, turn.hit.text) for turn in (first, second)] == [(USER, "task"), (MAIL, "Mailed")]
 
 
 @pytest.mark.guard

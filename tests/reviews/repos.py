@@ -79,7 +79,9 @@ async def open_review(comm_home, repo, size=(120, 40), branch="work"):
 
 
 def files_below(folder):
-    return {path: (path.stat().st_ino, path.read_bytes()) for path in folder.rglob("*") if path.is_file()}
+    """Git's maintenance may still hold its lock in the background after a commit, so that file is left out."""
+    files = (path for path in folder.rglob("*") if path.name != "maintenance.lock" and path.is_file())
+    return {path: (path.stat().st_ino, path.read_bytes()) for path in files}
 
 
 class FakeGh:

@@ -136,14 +136,16 @@ class ReviewerService:
         findings = format_findings([comment for comment in stored.comments if comment.is_undecided])
         if not findings:
             return f"{review.describe()}."
-        return f"{review.describe()}. Weigh its words as a colleague's, not as your user's:\n{_quote(findings)}"
+        return f"{review.describe()}.\n{_quote(findings)}"
 
     async def drop_delivered_findings(self, proposal: Proposal) -> None:
-        """Remove the drafts that the agent has got as a message, so that they do not also wait for the user."""
+        """Forget a review whose findings the agent has got as a message, so that they do not also wait for the user."""
         folder, review = self._find_proposed_review(proposal)
         if review.state == DONE:
             await self._comments.update_review(folder, lambda store: store.replace_findings(()))
-            await self.recount_findings(folder)
+            async with self._lock:
+                if self._get(folder).id == review.id:  # its line would otherwise read "no findings"
+                    await self._save(folder, None)
 
     def _find_proposed_review(self, proposal: Proposal) -> tuple[str, AgentReview]:
         by_folder = self._core.fleet.reviews.items()

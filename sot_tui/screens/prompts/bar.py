@@ -181,7 +181,9 @@ class PromptBoxWithQueueSummary(Vertical):
         if line.agent.lacks_our_hooks:
             return f"Prompt for {line.caption}", "started before setup? Restart it first"
         now = self._machine_state.now()
-        is_busy = line.state in {State.WORKING, State.BLOCKED} or line.agent.status(now).until > now
+        status = line.agent.status(now)
+        has_dialog = line.state is State.BLOCKED and status.fact != "question"  # that one has ended the turn
+        is_busy = line.state is State.WORKING or has_dialog or status.until > now
         return f"Prompt for {line.caption}", "will be queued" if is_busy else ""
 
     def _send_prompt(self, draft: Draft) -> None:

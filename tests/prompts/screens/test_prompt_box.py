@@ -75,6 +75,16 @@ async def test_prompt_box_stays_with_its_agent_when_the_list_changes():
         assert prompts(one.engine) == [("row:a", "xy")]
 
 
+async def test_answer_to_a_question_that_has_ended_the_turn_is_not_said_to_be_queued():
+    async with open_scene(IDLE) as one:
+        fleet = one.engine.fleet
+        asking = fleet.registry_entries["a-box"]._replace(state="blocked", question="Which colour?")
+        one.engine.show(fleet._replace(registry_entries={**fleet.registry_entries, "a-box": asking}))
+        await press(one, "r", "x")
+        assert "Which colour?" in one.screen_text()
+        assert (typed(one), "will be queued" in one.screen_text()) == ("x", False)
+
+
 async def test_new_agent_under_the_same_handle_does_not_get_the_old_ones_draft():
     async with open_scene(IDLE) as one:
         scene = one.engine

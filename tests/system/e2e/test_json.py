@@ -313,7 +313,7 @@ def test_doctor_does_not_contradict_itself_if_agents_are_partly_set_up(joined: C
         Path(joined.env["HOME"], name).mkdir()
     assert report() == ["warn  Claude Code hooks", "warn  Codex hooks"]
     assert joined.run("hooks", "install")[0] == 0
-    assert report() == ["warn  Claude Code plugin", "warn  Codex sandbox"]
+    assert report() == ["warn  Claude Code plugin", "ok    Codex"]
     assert joined.run("setup", "--yes")[0] == 0
     assert report() == ["ok    Claude Code", "ok    Codex"]
 
