@@ -40,6 +40,7 @@ _PASTE_START = "\x1b[200~"
 _PASTE_END = "\x1b[201~"
 _NOTICE_TAG = "[sot-comm]"
 _MAIL = re.compile(r"^\[[^]]*\] \[([^]:]*):[^]]*\] (?:\[question (\w+)[^]]*\] |\[answer [^]]*\] )?", re.MULTILINE)
+_USERS_ANSWER = re.compile(r"My answer to your question .*”: “?(.*?)”?", re.DOTALL)
 _QUOTE_OR_HINT = re.compile(r"^(@\S+ .*:\n)?>.*|^\((To answer|You asked): .*", re.MULTILINE)
 
 
@@ -297,6 +298,8 @@ class SimulatedAgent[Writer: (TranscriptWriter, RolloutWriter)](ABC):
         if prompt.endswith(f"Please run: {TRIAL_COMMAND}"):  # a plan tries this agent on the project's check
             self.simulate_command(TRIAL_COMMAND, _run(TRIAL_COMMAND.split()).stdout.strip(), TICK_SECS)
             return "The command has ended."
+        if reply := _USERS_ANSWER.fullmatch(prompt):
+            self.send_mail("send", f"@{USER_ADDRESS}", f"Got it: {reply[1]}")
         if answer := self.play_night_turn(prompt):
             return answer
         self.show_input_box(TICK_SECS + 2 * STEP_SECS)

@@ -67,7 +67,8 @@ def _skip_lines(home: CommHome, address: str, batch: inbox.UnreadMessageBatch) -
     if isinstance(inbox.save_read_position(home, address, batch), inbox.ReadPositionNotSaved):
         raise RefusedError(f"@{address} has an earlier agent's mail, and {home.cursor_path(address)} cannot be written")
     for number, line in enumerate(batch.lines, batch.start + 1):
-        scratch.append_line(home, _skipped_file_name(address), f"{number} {cursor.compute_line_checksum(line)}")
+        if frames.format_message_for_poll(line):  # the copy of a prompt has reached its agent
+            scratch.append_line(home, _skipped_file_name(address), f"{number} {cursor.compute_line_checksum(line)}")
 
 
 def _close_received_questions(home: CommHome, environ: Mapping[str, str], address: str) -> None:

@@ -133,7 +133,8 @@ class ThreadReader:
 
     def _read_message(self, line: IndexedLine, *, opened: bool = True) -> InboxMessage:
         message = self._parse_cached(line, line.inbox.generation)
-        message = replace(message, read=line.number <= line.inbox.read_up_to, opened=opened)
+        # The copy of a prompt counts as read wherever the cursor is.
+        message = replace(message, read=message.read or line.number <= line.inbox.read_up_to, opened=opened)
         return mark_if_skipped(self._home, message)
 
     def _put_in_order(self, thread: ThreadId, holders: Sequence[InboxIndex], user: str) -> ThreadOrder:

@@ -85,6 +85,7 @@ class Reader:
         # A question that has only just appeared takes no key.
         self.terminal.until(lambda: self.terminal.has_text("You answer") or self.terminal.press("2"), "it is answered")
         self.see("Got it: next")
+        assert not self.terminal.has_text("has not read this yet")
         self.terminal.press("r")
         self.see("^s send")
         self.terminal.press(*"today", "C-s")
