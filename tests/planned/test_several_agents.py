@@ -172,7 +172,7 @@ async def test_plan_names_no_wait_for_a_place_and_settles_a_dependency_by_runnin
         await opened.app.push_screen(dialog := PlanDialog(opened.app.machine_state, request, shown, may_be_one=False))
         await opened.until(lambda: "depends on other work" in opened.screen_text())
         assert "in turn" not in opened.widget_text("#plan-head") + "".join(dialog._waits.values())
-        assert "d nested items" in opened.screen_text()
+        await opened.until(lambda: "d nested items" in opened.screen_text())
         await opened.pilot.press("s")
         await opened.until(lambda: "after 1" in opened.screen_text())
         assert "depends on other work" not in opened.screen_text()
