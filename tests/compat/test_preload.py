@@ -59,12 +59,12 @@ def test_every_late_import_of_a_small_process_has_a_reason(graph, root):
 def test_daemon_lists_starts_and_prompts_after_its_files_are_gone(machine):
     site = machine.folder / "site"
     shutil.copytree(sot_tui.__path__[0], site / "sot_tui")
-    machine.write(".local/bin/claude", '#!/bin/sh\necho "started with $*"; exec cat\n').chmod(0o700)
+    machine.write(".local/bin/claude", "#!/bin/sh\necho started; exec cat\n").chmod(0o700)
     machine.daemon = subprocess.Popen(["sotd", "run"], env=os.environ | {"PYTHONPATH": str(site)})
     until(lambda: machine.ask("ping"))
     (site / "sot_tui").rename(site / "replaced")
     row = machine.start_row("claude")
-    row.wait_for_text("started with")
+    row.wait_for_text("started")
     assert list(machine.folder.glob("state/**/SKILL.md"))
     assert machine.run("needs")
     machine.run("prompt", f"@{until(row.line)['handle']}", "hello")

@@ -19,10 +19,10 @@ from tests.support.polling import until
 pytestmark = pytest.mark.e2e
 
 PUPPET = """#!/bin/bash
-stty -echo; echo "started with: $*"
+stty -echo; echo "started with:$(printf ' %.60s' "$@")"
 while read -r line; do eval "$line"; done
 """
-"""Runs each line that is typed into it."""
+"""Runs each line that is typed into it. It shortens its arguments, since the hooks' settings would fill the screen."""
 
 DIALOG = rf"{'─' * 120}\n Bash command\n  ls\n Do you want to proceed?\n ❯ 1. Yes\n   2. No\n\n esc to cancel"
 
