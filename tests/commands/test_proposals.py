@@ -1,6 +1,5 @@
 """An agent proposes a list. Only the user starts it, and the agent is told the outcome once."""
 
-import json
 import os
 
 import pytest
@@ -9,7 +8,7 @@ from sot_tui.caller import start_defaults
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.planned.proposal_file import read_proposals
 from tests.planned.short_waits import SHORT_WAITS
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), *SHORT_WAITS]
 
@@ -53,7 +52,7 @@ class Proposer:
 
     def read_mail(self):
         inbox = self.night.machine.folder / "comm/inbox/shop-box.jsonl"
-        return [json.loads(line)["msg"] for line in inbox.read_text().splitlines()] if inbox.exists() else []
+        return [message["msg"] for message in read_json_lines(inbox)]
 
     def wait_for_only_message(self):
         until(lambda: self.read_mail() and not list_proposals(), self.night.describe, 120)

@@ -43,7 +43,7 @@ from sot_tui.notify.decision_log import PushSendResult
 from tests.notify.notifyd_process import ACCEPTED, DUPLICATE, LONG_TIMEOUT_COMMAND, Notifyd
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_quiet import around_now, settings as set_up
-from tests.support.polling import eventually
+from tests.support.polling import eventually, read_json_lines
 from tests.support.process_resources import list_open_files_below
 from tests.support.screens.real_engine import put_entries
 
@@ -122,8 +122,7 @@ def is_begun(home: CommHome) -> bool:
 
 
 def log() -> list[Mapping[str, str]]:
-    kept = Path(settings.notify_state_dir(os.environ), decision_log.FILE_NAME)
-    return [json.loads(each) for each in kept.read_text().splitlines()] if kept.exists() else []
+    return read_json_lines(Path(settings.notify_state_dir(os.environ), decision_log.FILE_NAME))
 
 
 # -- who serves -------------------------------------------------------------------------------------------------------

@@ -28,6 +28,7 @@ from tests.notify.notifyd_process import (
 )
 from tests.notify.sample_events import PI_TURN, fields, line
 from tests.notify.test_server import Daemon
+from tests.support.polling import read_json_lines
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -46,7 +47,8 @@ def turn(number: int) -> bytes:
 
 def decisions(short_tmp_path: Path) -> list[dict[str, str]]:
     path = short_tmp_path / "state" / "steward" / "notify" / "notify-decisions.jsonl"
-    return [json.loads(each) for each in path.read_text().splitlines()]
+    assert path.exists()
+    return read_json_lines(path)
 
 
 @contextmanager

@@ -26,7 +26,7 @@ from tests.notify.sample_events import PERMISSION_REQUEST, PI_TURN, STOP, fields
 from tests.notify.stand_ins import home
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.fake_system import JumpingClock
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -250,8 +250,10 @@ def test_notifyd_holds_pushes_in_quiet_hours_and_the_next_one_sends_one_digest(t
             "project",
         ]
         log = Path(base(), decision_log.FILE_NAME)
-        until(lambda: '"quiet hours are over"' in log.read_text(), "the digest is logged, which follows its sending")
-        assert "quiet hours are over" in [json.loads(each)["reason"] for each in log.read_text().split("\n")[:-1]]
+        until(
+            lambda: "quiet hours are over" in [entry["reason"] for entry in read_json_lines(log)],
+            "the digest is logged, which follows its sending",
+        )
         settings(f'quiet_hours = "{around_now(quiet_now=True)}"\n')  # a change counts at once
         assert daemon.answer(line(fields(PI_TURN._replace(completion_id="later")))) == ACCEPTED
         assert len(topic.requests) == 3

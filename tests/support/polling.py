@@ -1,10 +1,12 @@
-"""Waits for a condition by polling it, with a deadline."""
+"""Polls what another process does: waits for a condition with a deadline, and reads a file that is being written."""
 
 import asyncio
 import inspect
+import json
 import os
 import socket
 import time
+from pathlib import Path
 
 DEADLINE_SECS = float(os.environ.get("TEST_DEADLINE_SECS", "60"))
 
@@ -49,6 +51,19 @@ def until_listening(path):
             return probe.connect_ex(str(path)) == 0
 
     until(accepts, f"something listens at {path}")
+
+
+def read_json_lines(path):
+    """Return the value of each complete line. A file that does not exist yet has none.
+
+    A reader can see the first part of a line, even if the writer appends the whole line in one call.
+    """
+    try:
+        data = Path(path).read_bytes()
+    except FileNotFoundError:
+        return []
+    *complete, _unfinished = data.split(b"\n")
+    return [json.loads(line) for line in complete]
 
 
 def _build_timeout_error(description, secs):

@@ -32,7 +32,7 @@ from sot_tui.wire import daemon_lock
 from tests.support.control_client import hello, request
 from tests.support.e2e.terminal import Terminal
 from tests.support.forking import preloaded
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 from tests.support.screens.real_engine import entry, put_entries
 from tests.terminals.rows.real_rows import install_scripted_agents, kill_capsules_under
 
@@ -301,10 +301,8 @@ class Session:
         """For how long each message waited, from the moment when its filing began."""
 
     def said(self, word: str) -> list[Any]:
-        """Return what the agent said of one thing, in order; half a line is not said yet."""
-        log = self.folder / "agent.log"
-        lines = log.read_text().split("\n")[:-1] if log.exists() else []
-        return [found[word] for line in lines if word in (found := json.loads(line))]
+        """Return what the agent said of one thing, in order."""
+        return [event[word] for event in read_json_lines(self.folder / "agent.log") if word in event]
 
     def order(self, words: str) -> None:
         """Give the agent an order, and wait until it has taken it."""

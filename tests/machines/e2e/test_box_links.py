@@ -25,7 +25,7 @@ from sot_tui.comm.mounts import identify_file_locking_system
 from tests.machines.ssh_hosts.virtual_network import send_until_filed
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 from tests.support.programs import build_shebang
 from tests.system.e2e.test_sotd import SOTD, asked, heard
 from tests.terminals.capsule.process import alive
@@ -143,11 +143,7 @@ class There:
             one.communicate()
 
     def inbox(self, handle: str) -> list[str]:
-        try:
-            lines = (self.comm / "inbox" / f"{handle}.jsonl").read_text().splitlines()
-        except FileNotFoundError:
-            return []
-        return [json.loads(line)["msg"] for line in lines]
+        return [message["msg"] for message in read_json_lines(self.comm / "inbox" / f"{handle}.jsonl")]
 
     def list_there(self, **agents: dict[str, object]) -> None:
         path = self.comm / "registry.json"

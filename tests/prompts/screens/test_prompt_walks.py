@@ -1,6 +1,5 @@
 """Prompts from a dashboard in a real terminal, through the real engine, to a scripted agent."""
 
-import json
 import sys
 from pathlib import Path
 
@@ -8,7 +7,7 @@ import pytest
 
 from tests.merges.conftest import box, machine, open_dashboard, project
 from tests.support.machine import AgentInRow
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 from tests.support.screens.mail_fixtures import read_inbox
 
 __all__ = ["box", "machine", "open_dashboard", "project"]
@@ -40,7 +39,7 @@ class Agents:
     def prompts(self, count):
         """Return all prompts, once there are at least so many."""
         until(lambda: self._log.read_text().count("\n") >= count, self._log.read_text)
-        return [json.loads(line) for line in self._log.read_text().splitlines()]
+        return read_json_lines(self._log)
 
 
 @pytest.fixture

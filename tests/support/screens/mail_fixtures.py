@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import TYPE_CHECKING
 
 from textual.events import Key
@@ -14,6 +13,7 @@ from sot_tui.screens.mail.compose import ComposeScreen
 from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.widgets.lines import LineList
 from sot_tui.screens.widgets.reader import TextViewer
+from tests.support.polling import read_json_lines
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -44,8 +44,7 @@ def mark_all_read(home: CommHome, handle: str) -> None:
 
 
 def read_inbox(path: Path, handle: str) -> list[dict[str, object]]:
-    inbox_file = path / "inbox" / f"{handle}.jsonl"
-    return [json.loads(line) for line in inbox_file.read_text().splitlines()] if inbox_file.exists() else []
+    return read_json_lines(path / "inbox" / f"{handle}.jsonl")
 
 
 async def open_mail(opened: OpenDashboard, handle: str) -> MessagesScreen:

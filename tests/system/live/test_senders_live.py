@@ -11,7 +11,7 @@ from sot_tui.agents.sessions import claude_transcripts
 from sot_tui.agents.transcripts import claude_records, codex_records, events
 from sot_tui.agents.transcripts.summaries import codex_log
 from sot_tui.agents.transcripts.summaries.summary import EMPTY
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 from tests.system.live.fake_api import REPLY, ToolCall
 from tests.system.live.prompted_agent import PromptedAgent
 
@@ -31,7 +31,7 @@ def read_log(row, agent="claude"):
     """Return the user's prompts in an agent's log, and the log's summary."""
     pattern, transcript, summary = LOGS[agent]
     [path] = row.machine.home.glob(pattern.format(row.line()["session"]["session_id"]))
-    records = [json.loads(line) for line in path.read_text().split("\n")[:-1]]
+    records = read_json_lines(path)
     prompts = [text for record in records for kind, text in transcript.events(record) if kind == events.USER]
     return prompts, reduce(summary.step, records, EMPTY)
 

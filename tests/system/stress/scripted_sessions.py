@@ -16,6 +16,7 @@ from sot_tui.comm.home import CommHome
 from sot_tui.wake.prompt import WAKE_LINE
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.forking import preloaded
+from tests.support.polling import read_json_lines
 from tests.support.screens.real_engine import put_entries
 
 if TYPE_CHECKING:
@@ -113,8 +114,7 @@ class ScriptedSessions:
         """Parse an agent's log into one `AgentRun` for each process, ignoring an incomplete last line."""
         log = self.folder / "src" / handle / "agent.log"
         runs: list[AgentRun] = []
-        for line in (log.read_text() if log.exists() else "").split("\n")[:-1]:
-            event = json.loads(line)
+        for event in read_json_lines(log):
             if "began" in event:
                 runs.append(AgentRun(event["began"], "", []))
             elif "got" in event:

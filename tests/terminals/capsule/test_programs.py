@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import subprocess
 import sys
 from pathlib import Path
@@ -13,7 +12,7 @@ import pytest
 from sot_tui.base.disk import Disk
 from sot_tui.engine.terminals.capsule import capsule_protocol, run_folder
 from tests.support.oracles import RESET_SEQUENCE, Tmux, capture_screen
-from tests.support.polling import until
+from tests.support.polling import read_json_lines, until
 from tests.support.programs import require_program
 
 if TYPE_CHECKING:
@@ -111,7 +110,7 @@ PROGRAMS = {
 def output(row: CapsuleRow) -> bytes:
     """Return every byte that the agent wrote, by its recording."""
     folder = Path(run_folder.run_folder_path(str(row.folder), run_folder.read_current_run_id(Disk(), str(row.folder))))
-    events = [json.loads(line) for line in (folder / "run.cast").read_text().splitlines()[1:]]
+    events = read_json_lines(folder / "run.cast")[1:]
     return "".join(event[2] for event in events if event[1] == "o").encode()
 
 

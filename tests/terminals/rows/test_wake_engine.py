@@ -7,7 +7,7 @@ import json
 import os
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 
@@ -20,7 +20,7 @@ from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row
 from sot_tui.engine.terminals.terminal_values import KeyPress
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.support.polling import eventually, until
+from tests.support.polling import eventually, read_json_lines, until
 from tests.terminals.rows.real_rows import install_scripted_agents
 
 if TYPE_CHECKING:
@@ -30,8 +30,7 @@ pytestmark = pytest.mark.e2e
 
 
 def _submitted(row: Row) -> list[str]:
-    log = Path(row.root) / "agent.log"
-    said: list[dict[str, Any]] = [json.loads(line) for line in log.read_text().splitlines()] if log.exists() else []
+    said = read_json_lines(Path(row.root) / "agent.log")
     return [one["submitted"] for one in said if "submitted" in one]
 
 

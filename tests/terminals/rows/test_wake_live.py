@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import fcntl
-import json
 import os
 import random
 import signal
@@ -32,7 +31,7 @@ from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalPhase
 from sot_tui.engine.terminals.terminal_values import KeyPress
 from sot_tui.wake import policy
 from sot_tui.wake.prompt import WAKE_LINE
-from tests.support.polling import eventually
+from tests.support.polling import eventually, read_json_lines
 from tests.terminals.rows.real_rows import DEADLINE_S, install_scripted_agents
 
 if TYPE_CHECKING:
@@ -149,8 +148,7 @@ class Awake:
         return counted.unread
 
     def log(self, row: Row) -> list[dict[str, Any]]:
-        path = Path(row.root) / "agent.log"
-        return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
+        return read_json_lines(Path(row.root) / "agent.log")
 
     def submitted(self, row: Row) -> list[str]:
         return [said["submitted"] for said in self.log(row) if "submitted" in said]
