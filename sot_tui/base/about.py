@@ -1,6 +1,6 @@
 """This program's version, shared by `sot-tui`, `sotd` and the socket protocol.
 
-The version includes the commit: `0.8.0+g1a2b3c4`. A build or `git archive` writes the commit to the file COMMIT; in a
+The version includes the commit: `1.2.0+g1a2b3c4`. A build or `git archive` writes the commit to the file COMMIT; in a
 clone it is read from git's files. The result is cached, so an upgrade does not change a running process's version.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 from functools import cache
 
-RELEASE = "0.8.0"
+RELEASE = "0.9.0"
 UNKNOWN = "(not installed)"
 _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 
