@@ -9,9 +9,37 @@ from __future__ import annotations
 import os
 from functools import cache
 
+from sot_tui.base.light_typing import NamedTuple
+
 RELEASE = "0.9.0"
 UNKNOWN = "(not installed)"
 _ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+
+
+class Build(NamedTuple):
+    """One build of this program."""
+
+    version: str
+    commit_time: str
+    """In epoch seconds, or "" if it is unknown."""
+
+    def is_older_than(self, other: Build) -> bool:
+        """Compare the releases, and within one release the commit times. What is unknown is not older."""
+        ours, theirs = _parse_release(self.version), _parse_release(other.version)
+        if not (ours and theirs):
+            return False
+        if ours == theirs and self.commit_time.isdecimal() and other.commit_time.isdecimal():
+            return int(self.commit_time) < int(other.commit_time)
+        return ours < theirs
+
+
+def get_running_build() -> Build:
+    return Build(get_package_version(), read_commit_time())
+
+
+def _parse_release(version: str) -> tuple[int, ...]:
+    numbers = version.partition("+")[0].split(".")
+    return tuple(map(int, numbers)) if all(map(str.isdecimal, numbers)) else ()
 
 
 @cache
