@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from sot_tui.base import about
 from sot_tui.comm.home import CommHome
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import daemon_connection, ssh
@@ -24,7 +25,7 @@ def reply(number, **payload):
 
 
 def welcome(number=1, session="first"):
-    return reply(number, remote_protocol=1, session_id=session)
+    return reply(number, app_version=about.RELEASE, session_id=session)
 
 
 @pytest.fixture

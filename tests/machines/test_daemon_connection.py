@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.base import about, paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import command_log, daemon_connection, handshake, ssh
@@ -44,7 +44,7 @@ def test_command_from_an_agent_is_refused_and_logged_on_one_line(home, play):
         (welcome() + outcome(good=False, sentence=HOSTILE), "^a␊\ufffdb$"),
         (welcome() + outcome(7) + outcome(good=False, sentence="refused"), "refused"),
         (welcome() + reply(2, json="[]"), "not understood"),
-        (reply(1, error=HOSTILE, remote_protocol=1), "refused the connection: a␊\ufffdb"),
+        (reply(1, error=HOSTILE), "refused the connection: a␊\ufffdb"),
         (b"x" * (wire.FRAME_LIMIT + 1), "too long"),
     ],
     ids=["refusal", "failure", "another reply", "no outcome", "hello refused", "endless line"],
@@ -69,7 +69,7 @@ def test_control_characters_in_a_reply_are_made_visible(home, play):
     play(welcome() + reply(2, names=["\x1b[2J"]))
     with daemon_connection.RemoteDaemonConnection(home, os.environ, ATLAS) as session:
         assert session.send_request("tui.fleet") == {"names": ["␛[2J"]}
-    assert handshake.parse_hello_response(ATLAS, {"remote_protocol": 1, "host": HOSTILE}).host.isprintable()
+    assert handshake.parse_hello_response(ATLAS, {"app_version": about.RELEASE, "host": HOSTILE}).host.isprintable()
     assert ssh.build_ssh_exit_error(ATLAS, 255, b"\x1b[2J").message == "␛[2J"
     assert command_log.describe_lost_command_outcome(None).endswith("unknown")
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base import json_values
+from sot_tui.base import about, json_values
 from sot_tui.caller import ancestry, user_check
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import CommandOutcome, KeyPress, SendPrompt, SendPromptResult, SetAwayMode
@@ -47,7 +47,7 @@ class FarDaemon:
 
     def receive(self, link, frame):
         self.requests.append((frame.op, frame.payload))
-        hello = {"remote_protocol": 1, "session_id": self.session}
+        hello = {"app_version": about.RELEASE, "session_id": self.session}
         reply = hello if frame.op == "hello" else self.replies.get(frame.op, {"ok": True})
         if reply is None:
             self.session = self.next_session

@@ -119,14 +119,14 @@ def test_nothing_is_installed_or_stored_if_the_name_belongs_to_another_machine(h
 
 
 def test_adding_without_an_install_only_connects_and_stores_no_odd_path(home, play):
-    play(f"{ssh.SERVING_BANNER}/bin/$(reboot)\n".encode() + welcome())
+    play(b"", f"{ssh.SERVING_BANNER}/bin/$(reboot)\n".encode() + welcome())
     adding.add_machine(home, os.environ, ATLAS)
     assert stored.list_machines(home, os.environ) == (ATLAS,)
 
 
 def test_adding_this_machine_does_not_list_its_agents_twice(home, play, monkeypatch):
     monkeypatch.setattr(adding, "_query_local_engine_session_id", lambda *_: "first")
-    play(welcome())
+    play(b"", welcome())
     with pytest.raises(RefusedError, match="is this machine"):
         adding.add_machine(home, os.environ, ATLAS)
 

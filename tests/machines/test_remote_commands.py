@@ -38,6 +38,7 @@ def atlas(monkeypatch):
 
     monkeypatch.setattr(stored, "list_machines", lambda *_: (ATLAS,))
     monkeypatch.setattr(ssh, "build_ssh_command", lambda *_, **__: ["sh", "-c", state.script])
+    monkeypatch.setattr(ssh, "read_installed_version", lambda *_, **__: "")
     monkeypatch.setattr(RemoteDaemonConnection, "connect", lambda _: SimpleNamespace(version="1"))
     monkeypatch.setattr(RemoteDaemonConnection, "daemon", SimpleNamespace(session=""), raising=False)
     for method in ("send_request", "run_command", "fetch_attention_items"):

@@ -1,4 +1,4 @@
-"""What this machine does with a server that is of another version, has another clock, or sends nonsense."""
+"""What this machine does with a server that has another clock, or sends nonsense."""
 
 import json
 import os
@@ -7,13 +7,14 @@ import time
 
 import pytest
 
+from sot_tui.base import about
 from sot_tui.engine.machines import ssh_connection
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import untrusted
 from sot_tui.wire.machines.status import ConnectionState
 from tests.support.polling import eventually
 
-WELCOME = {"app_version": "9.0", "remote_protocol": 1, "host": "atlas", "session_id": "s"}
+WELCOME = {"app_version": about.RELEASE, "host": "atlas", "session_id": "s"}
 
 
 def response(number, **payload):
@@ -31,27 +32,6 @@ def play(atlas, *frames):
 
 
 GREETING = (b"Welcome to atlas!\n", response(1, **WELCOME), response(2, ok=True), response(3, ok=True))
-
-
-@pytest.mark.parametrize(
-    ("welcome", "advice"),
-    [
-        ({"app_version": "0.1.0+g5de0a98"}, "is too old to show its agents here; run `sot-tui machine add atlas`"),
-        ({**WELCOME, "remote_protocol": 2}, "upgrade sot-tui on this machine"),
-    ],
-)
-async def test_incompatible_daemon_gets_one_line_that_says_what_to_upgrade(atlas, welcome, advice):
-    play(atlas, response(1, **welcome))
-    async with atlas.client() as client:
-        assert client.status.state is ConnectionState.NEEDS_UPGRADE
-        assert advice in client.status.reason
-
-
-async def test_machine_whose_sot_tui_lacks_the_machine_command_needs_an_upgrade(atlas):
-    atlas.set_login("""sh -c "echo \\"sot-tui: there is no command 'machine'\\" >&2; exit 2" """)
-    async with atlas.client() as client:
-        assert client.status.state is ConnectionState.NEEDS_UPGRADE
-        assert "`sot-tui machine add atlas` upgrades it" in client.status.reason
 
 
 async def test_only_harmless_data_is_kept_from_a_state_with_escapes_commands_and_new_fields(atlas):

@@ -56,7 +56,7 @@ def test_add_installs_and_stores_nothing_if_sot_tui_is_missing_or_the_host_unrea
     assert "not installed there; add --install" in laptop("machine", "add", "atlas", code=1).stderr
     assert "Could not resolve hostname nowhere" in laptop("machine", "add", "nowhere", code=1).stderr
     assert listed_machines() == ()
-    assert len(other_machines.calls()) == 2
+    assert len(other_machines.calls()) == 3
 
 
 def test_wheel_for_another_machine_runs_as_the_same_version(tmp_path):

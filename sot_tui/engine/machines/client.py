@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 RECONNECT_PAUSES = (0.2, 1.0, 2.0, 4.0, 8.0, 15.0)
 """The seconds between attempts to reconnect; the last is repeated."""
 SLOW_RECONNECT_SECS = 120.0
-"""The pause after a refused login or a version mismatch. Repeated failed logins get an address banned."""
+"""The pause after a refused login. Repeated failed logins get an address banned."""
 STABLE_SECS = 30.0
 """A connection that lasted this long starts again with the shortest pause."""
 FATE_WAIT_SECS = 5.0
@@ -177,7 +177,7 @@ class RemoteEngineClient:
                 failures = 0
             else:
                 failures += 1
-            is_hopeless = isinstance(error, MachineNeedsUpgrade | LoginFailed)
+            is_hopeless = isinstance(error, LoginFailed)
             pause = RECONNECT_PAUSES[min(max(0, failures - 1), len(RECONNECT_PAUSES) - 1)]
             await wait_for_event(self._retry_now, SLOW_RECONNECT_SECS if is_hopeless and failures > 1 else pause)
 

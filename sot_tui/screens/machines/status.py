@@ -12,7 +12,7 @@ class MachineOutage(NamedTuple):
 
     name: str
     state: str
-    """`connecting`, `offline` or `needs an upgrade`."""
+    """`connecting`, `offline` or `is not seen`."""
     reason: str
     since: float
     """On this machine's clock."""
@@ -31,9 +31,9 @@ class MachineOutage(NamedTuple):
 
 CONNECTING = "connecting"
 OFFLINE = "offline"
-NEEDS_UPGRADE = "needs an upgrade"
+NOT_SEEN = "is not seen"
 OUTAGE_WORDS = {
     ConnectionState.CONNECTING: CONNECTING,
     ConnectionState.LOST: OFFLINE,
-    ConnectionState.NEEDS_UPGRADE: NEEDS_UPGRADE,
+    ConnectionState.NEEDS_UPGRADE: NOT_SEEN,
 }

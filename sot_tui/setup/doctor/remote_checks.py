@@ -8,14 +8,13 @@ from sot_tui.base import about, program
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.setup import other_sotd
-from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, ok, quote_for_shell, warn
+from sot_tui.setup.doctor.finding import fault, ok, quote_for_shell, warn
 from sot_tui.wire.machines import ssh, stored
-from sot_tui.wire.machines.status import MachineNeedsUpgrade
+from sot_tui.wire.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from sot_tui.comm.home import CommHome
-    from sot_tui.setup.doctor.finding import DoctorCheckInputs
-    from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
+    from sot_tui.setup.doctor.finding import DoctorCheckInputs, DoctorFinding
     from sot_tui.wire.machines.stored import RemoteMachine
 
 
@@ -64,24 +63,24 @@ def _check_machine(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding
     try:
         with RemoteDaemonConnection(home, os.environ, machine, serve_command=ssh.SERVE_IF_RUNNING) as session:
             version = session.connect().version
-            sending = _check_sending(home, session)
+    except NotInstalledOnMachine as error:
+        return [fault("machines", f"{machine.name}: {error.problem}", add)]
+    except MachineNeedsUpgrade as error:
+        return [fault("machines", f"{machine.name}: {error.message}", "")]
     except SotError as error:
-        level = FindingLevel.FAULT if isinstance(error, MachineNeedsUpgrade) else FindingLevel.WARN
-        return [DoctorFinding(level, "machines", f"{machine.name}: {error.message}", add)]
+        return [warn("machines", f"{machine.name}: {error.message}", add)]
     same = (
         "" if version == about.get_package_version() else f", which works with this one's {about.get_package_version()}"
     )
-    return [ok("machines", f"{machine.name} answers, with sot-tui {version}{same}"), *sending]
+    return [ok("machines", f"{machine.name} answers, with sot-tui {version}{same}"), *_check_sending(home, machine)]
 
 
-def _check_sending(home: CommHome, session: RemoteDaemonConnection) -> list[DoctorFinding]:
+def _check_sending(home: CommHome, machine: RemoteMachine) -> list[DoctorFinding]:
     """Ask the machine what a first plan asks, and report why that would be refused."""
     from sot_tui.wire.machines import git_access  # noqa: PLC0415  (as above)
 
-    machine = session.machine
     refusal = f"no project can be sent to {machine.name}"
     try:
-        session.send_request("tui.do", command="survey_folder", fields={"question": {"folder": "/"}})
         git_access.require_git(home, os.environ, machine)
     except git_access.RestrictedKeyError as error:  # the user's own choice
         return [ok("machines", f"{refusal}: {error.message}")]

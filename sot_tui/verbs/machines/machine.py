@@ -30,8 +30,8 @@ Usage: sot-tui machine add HOST [--name NAME] [--install]
        sot-tui machine serve [--no-start]
 
 HOST is anything that ssh reaches: your ssh config, jump hosts and agent are used. No port is opened on either side.
-add starts the background service there, and offers to install this version of sot-tui if it is missing;
---install does so at once.
+add starts the background service there, and offers to install this version of sot-tui if it is missing or older;
+--install does so at once. Both machines need the same release, and a newer one is never replaced.
 serve is what other machines run here over ssh, and the forced command for a dedicated key (docs/guide/machines.md).
 """
 
@@ -130,9 +130,8 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
             added = connect_and_add_machine(install=install)
         except NotInstalledOnMachine as error:
             problem = f"{machine.name}: {error.problem}"
-            if install or not (is_interactive and _confirm_install(problem)):
-                advice = error.message if install else f"{problem}; add --install to install this version there"
-                raise RefusedError(f"{advice}. {machine.name} was not added") from error
+            if not (is_interactive and _confirm_install(problem)):
+                raise RefusedError(f"{problem}; add --install to install this version there") from error
             added = connect_and_add_machine(install=True)
         else:
             differs = f"{machine.name} runs sot-tui {added.version}, which works with this version"
@@ -141,7 +140,8 @@ def _add_machine(home: CommHome, target: str, name: str, *, install: bool) -> in
     except MachineUnreachable as error:
         advice = "" if is_interactive else " in a terminal"
         reason = f"{error.problem}; try again{advice}" if isinstance(error, LoginFailed) else error.message
-        raise RefusedError(f"{machine.name} was not added: {reason}") from error
+        failure = "is not connected" if known else "was not added"
+        raise RefusedError(f"{machine.name} {failure}: {reason}") from error
     print_result(f"Added {added.machine.name} (sot-tui {added.version}). Its agents are now in your list")
     return ExitCode.OK
 

@@ -20,10 +20,13 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.fleet.machine_keys import name_machine
 from sot_tui.verbs.machines import remote_agents
 from sot_tui.verbs.shared.console import write_stdout
-from sot_tui.wire.machines import greetings, ssh, stored
+from sot_tui.wire.machines import greetings, releases, ssh, stored
+from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from subprocess import Popen
+
+    from sot_tui.comm.home import CommHome
 
 
 RUN_HERE = frozenset({"list", "needs", "answer", "prompt", "wait", "spawn", "plan", "away", "merge"})
@@ -53,6 +56,7 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder
     reason = remote_agents.explain_why_caller_is_not_user(home)
     if reason:
         raise RefusedError(f"only you can run a command on another machine, and not this process: {reason}")
+    _require_same_release(home, machine)
     is_merge = args[0] == "merge"
     if is_merge:  # its plan names only branches and folders, which this machine may have too
         write_stdout(f"On {machine.name}:\n")
@@ -71,6 +75,15 @@ def run_on_remote_machine(machine: stored.RemoteMachine, args: list[str], folder
     if process.returncode == ssh.NOT_FOUND:
         raise RefusedError(f"{machine.name}: {ssh.build_ssh_exit_error(machine, process.returncode, stderr).message}")
     return process.returncode
+
+
+def _require_same_release(home: CommHome, machine: stored.RemoteMachine) -> None:
+    try:
+        # Without a version, sot-tui does not run there, and the command itself says why.
+        if version := ssh.read_installed_version(home, os.environ, machine, may_prompt=os.isatty(0)):
+            releases.require_same_release(machine, version)
+    except MachineUnreachable as error:
+        raise RefusedError(f"{machine.name}: {error.message}") from error
 
 
 def _relay_sanitized_output(process: Popen[bytes], machine: str) -> bytes:

@@ -17,8 +17,9 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.wire import client as wire, endpoints
-from sot_tui.wire.machines import ssh, stored
+from sot_tui.wire.machines import releases, ssh, stored
 from sot_tui.wire.machines.daemon_connection import LOGIN_SECS, RemoteDaemonConnection
+from sot_tui.wire.machines.status import MachineNeedsUpgrade, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -104,17 +105,31 @@ def add_machine(
     """Add a remote machine, or check one that was added before. Nothing is stored unless its daemon answers.
 
     With `may_prompt`, ssh may prompt on the terminal. With `install`, the running version of sot-tui is installed on
-    the machine first. Raises NotInstalledOnMachine if a retry with `install` would help, LoginFailed if one with
-    `may_prompt` might, and otherwise SotError or OSError.
+    the machine first, but never over a later release, whose data it could not read. Raises NotInstalledOnMachine if a
+    retry with `install` would help, LoginFailed if one with `may_prompt` might, and otherwise SotError or OSError.
     """
     listed = stored.list_machines(home, environ)
     stored.raise_if_machine_cannot_be_added(listed, machine)
     known_program = next((old.program for old in listed if old.target == machine.target), "")
     machine = machine._replace(program=known_program)
+    installed = ssh.read_installed_version(home, environ, machine, may_prompt=may_prompt)
+    try:
+        if installed:
+            releases.require_same_release(machine, installed)
+    except NotInstalledOnMachine:
+        if not install:
+            raise
     if install:
         machine = machine._replace(program=install_this_version(home, environ, machine, may_prompt=may_prompt))
     with RemoteDaemonConnection(home, environ, machine, login_secs=None if may_prompt else LOGIN_SECS) as session:
-        daemon = session.connect()
+        try:
+            daemon = session.connect()
+        except NotInstalledOnMachine as error:
+            if not (install or installed):
+                raise
+            # Connecting replaces a daemon, but not a dashboard that runs the agents there.
+            advice = session.last_warning or "close any dashboard, and run `sotd restart`"
+            raise MachineNeedsUpgrade(f"sot-tui {about.RELEASE} is installed. On {machine.name}: {advice}") from error
     if daemon.session == _query_local_engine_session_id(home, environ):
         raise RefusedError(f"{machine.target} is this machine, whose agents are already listed")
     machine = machine._replace(program=session.program if ssh.is_safe_program_path(session.program) else "")

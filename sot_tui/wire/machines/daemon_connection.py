@@ -36,6 +36,7 @@ FATE_SECS = 30.0
 _PROMPT_SECS = 600.0
 _CHUNK = 1 << 16
 _MAX_PAGES = 100
+_MAX_WARNING_CHARS = 300
 
 
 class RequestRefused(RefusedError):
@@ -115,6 +116,12 @@ class RemoteDaemonConnection:
                 self.close()
                 raise
         return self.daemon
+
+    @property
+    def last_warning(self) -> str:
+        """The last message of sot-tui on that machine, such as why it has not replaced its daemon."""
+        _, prefix, message = self._stderr.decode("utf-8", "replace").rpartition("sot-tui: ")
+        return sanitize_line(message.partition("\n")[0], _MAX_WARNING_CHARS) if prefix else ""
 
     def send_request(self, op: str, **payload: object) -> dict[str, Any]:
         """Send a request and return the response's payload."""

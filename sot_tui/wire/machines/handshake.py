@@ -8,8 +8,8 @@ from sot_tui.base import about, jsonline
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import sanitize_line
 from sot_tui.wire import client as wire
-from sot_tui.wire.machines import ssh
-from sot_tui.wire.machines.status import MachineNeedsUpgrade, MachineUnreachable
+from sot_tui.wire.machines import releases
+from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
     from typing import Any
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sot_tui.wire.machines.stored import RemoteMachine
 
 REMOTE_PROTOCOL = 1
-"""The version of the requests for other machines. It rises only if ignoring an unknown field would not be enough."""
+"""Reported for other programs (docs/reference/socket.md). Our own machines compare their releases."""
 
 
 class RemoteDaemonInfo(NamedTuple):
@@ -47,19 +47,15 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
 def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
     response = wire.DaemonResponse(payload)
-    version = sanitize_line(jsonline.get_str(payload, "app_version"), 60)
-    if response.error_code == "protocol_mismatch":
-        raise MachineNeedsUpgrade(sanitize_line(response.error_message, 200))
+    # A refusal gives the version under another key.
+    version = sanitize_line(
+        jsonline.get_str(payload, "app_version") or jsonline.get_str(payload, "backend_version"), 60
+    )
+    if version or not response.error_message:
+        releases.require_same_release(machine, version)
     if response.error_message:
         raise MachineUnreachable(
             f"its background service refused the connection: {sanitize_line(response.error_message, 200)}"
-        )
-    theirs = payload.get("remote_protocol")
-    if not isinstance(theirs, int) or theirs < REMOTE_PROTOCOL:
-        raise ssh.build_daemon_too_old_error(machine, version)
-    if theirs > REMOTE_PROTOCOL:
-        raise MachineNeedsUpgrade(
-            f"it runs sot-tui {version}; upgrade sot-tui on this machine ({about.get_package_version()})"
         )
     host = sanitize_line(jsonline.get_str(payload, "host"), 100)
     session = sanitize_line(jsonline.get_str(payload, "session_id"), 100)

@@ -15,17 +15,20 @@ from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.program import NO_PROGRAMS_VARIABLE
 from sot_tui.base.text import sanitize_line
 from sot_tui.wire import endpoints
-from sot_tui.wire.machines.status import LoginFailed, MachineNeedsUpgrade, MachineUnreachable, NotInstalledOnMachine
+from sot_tui.wire.machines.status import LoginFailed, MachineUnreachable, NotInstalledOnMachine
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from subprocess import Popen
+    from typing import IO
 
     from sot_tui.comm.home import CommHome
     from sot_tui.wire.machines.stored import RemoteMachine
 
 _CONNECT_SECS = 10
 _READ_CONFIG_SECS = 2.0
+_READ_VERSION_SECS = 60.0
+_PIPE_BYTES = 1 << 16
 _SSH_DEFAULT_COUNT = 3
 _DEBIAN_BATCH_INTERVAL = 300
 SERVE = ("machine", "serve")
@@ -33,7 +36,7 @@ SERVE = ("machine", "serve")
 SERVE_IF_RUNNING = (*SERVE, "--no-start")
 """The same, but it fails instead of starting a daemon."""
 RESTRICTED_KEY = "this key only serves the dashboard"
-"""How a key's forced command begins its refusal of any other command, in every release."""
+"""How a key's forced command begins its refusal of any other command."""
 SERVING_BANNER = "sot-tui serves from "
 """`machine serve` prints this and its own path before the first frame."""
 STDERR_BYTES = 4096
@@ -186,6 +189,38 @@ def start_ssh(
         raise MachineUnreachable(f"ssh could not be started: {error.strerror}") from error
 
 
+def read_installed_version(
+    home: CommHome, environ: Mapping[str, str], machine: RemoteMachine, *, may_prompt: bool
+) -> str:
+    """Return the version of the sot-tui that is installed on a machine, or "" if none runs. No daemon is started.
+
+    Raises MachineUnreachable if ssh fails.
+    """
+    import subprocess  # noqa: PLC0415  (slow to import)
+
+    command = build_remote_command(machine, ["--version"])
+    with start_ssh(home, environ, machine, command, may_prompt=may_prompt) as process:
+        assert process.stdin and process.stdout and process.stderr  # noqa: S101, PT018  (for mypy)
+        process.stdin.close()
+        try:
+            code = process.wait(None if may_prompt else _READ_VERSION_SECS)
+        except subprocess.TimeoutExpired:
+            raise MachineUnreachable(f"no answer within {_READ_VERSION_SECS:g} s") from None
+        finally:
+            process.kill()
+        if code == SSH_FAILED:
+            raise build_ssh_exit_error(machine, code, _read_available(process.stderr))
+        # The shell's start-up files may print something first.
+        versions = re.findall(rb"sot-tui (\d[\w.+]{0,60})", _read_available(process.stdout))
+    return versions[-1].decode() if versions and code == 0 else ""
+
+
+def _read_available(pipe: IO[bytes]) -> bytes:
+    """Do not wait for the end of the output, since a shared connection may keep the pipe open."""
+    os.set_blocking(pipe.fileno(), False)
+    return pipe.read(_PIPE_BYTES) or b""
+
+
 def close_shared_connection(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> None:
     """Make the shared ssh connection to a machine close when its last session ends, not ten minutes later."""
     from sot_tui.base import runner  # noqa: PLC0415  (imports subprocess)
@@ -201,8 +236,6 @@ def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes
     add = f"`sot-tui machine add {machine.target}`"
     if code == NOT_FOUND:
         return NotInstalledOnMachine("sot-tui is not installed there", f"{add} installs it")
-    if code == 2 and "there is no command 'machine'" in text:
-        return NotInstalledOnMachine("its sot-tui is too old to show its agents here", f"{add} upgrades it")
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     reason = (
         sanitize_line(lines[-1].removeprefix("ssh: ").removeprefix("sot-tui: "), _MAX_REASON_CHARS) if lines else ""
@@ -210,15 +243,6 @@ def build_ssh_exit_error(machine: RemoteMachine, code: int | None, stderr: bytes
     if code == SSH_FAILED and re.search("Permission denied|Host key verification failed", text):
         return LoginFailed(reason.rstrip("."), f"log in with {add}")
     return MachineUnreachable(reason or "the connection was closed")
-
-
-def build_daemon_too_old_error(machine: RemoteMachine, version: str) -> MachineNeedsUpgrade:
-    """Return the error for a daemon that answers, but cannot serve a dashboard on another machine."""
-    return NotInstalledOnMachine(
-        f"its background service ({sanitize_line(version, 60) or 'unknown version'}) "
-        "is too old to show its agents here",
-        f"run `sot-tui machine add {machine.target}`, and close any old dashboard there",
-    )
 
 
 def _build_connection_sharing_options(

@@ -17,7 +17,7 @@ class ConnectionState(Enum):
     LOST = "lost"
     """The connection broke, or could never be made."""
     NEEDS_UPGRADE = "needs upgrade"
-    """ssh works, but sot-tui is missing there, or one side is too old."""
+    """ssh works, but sot-tui is missing there, or is of another release."""
 
 
 class MachineStatus(NamedTuple):
@@ -50,8 +50,8 @@ class LoginFailed(MachineUnreachable):
 
 
 class MachineNeedsUpgrade(MachineUnreachable):
-    """The versions on the two machines cannot work together. The message says which to upgrade."""
+    """The two machines run different releases. The message says which to upgrade."""
 
 
 class NotInstalledOnMachine(MachineNeedsUpgrade):
-    """The remote machine has no sot-tui, or a version too old for remote access. Installing this version fixes it."""
+    """The remote machine lacks this release of sot-tui, and has no later one. Installing this version fixes it."""

@@ -15,6 +15,7 @@ from typing import Any
 from sot_tui.comm import frames
 from sot_tui.wire import versions
 from sot_tui.wire.client import PROTOCOL, DaemonFrame, format_payload_for_error
+from sot_tui.wire.machines import releases
 
 TEXT_LIMIT = 1024
 """The maximum length of any string in a hello."""
@@ -82,6 +83,7 @@ class HandshakeValidator:
             self._check_protocol_version(hello)
             or _reject_if_host_or_user_missing(hello)
             or self._check_comm_home(hello)
+            or self._check_release(hello)
             or _check_dashboard_version(hello)
             or hello
         )
@@ -90,10 +92,25 @@ class HandshakeValidator:
         if hello.protocol == PROTOCOL:
             return None
         client_version = hello.app_version or "<pre-versioning>"
-        return HandshakeRejection(
-            "protocol_mismatch",
+        return self._build_version_rejection(
+            hello,
             f"protocol mismatch: backend {self._version} (protocol {PROTOCOL}) vs frontend {client_version} (protocol "
             f"{hello.protocol}) — update the older side",
+        )
+
+    def _check_release(self, hello: ClientHello) -> HandshakeRejection | None:
+        """Reject another machine's sot-tui of a different release. Links and other programs need only the protocol."""
+        if not hello.remote or hello.client_id != "sot-tui":
+            return None
+        mismatch = releases.find_mismatch(self._host, here=hello.app_version, there=self._version)
+        if mismatch is None:
+            return None
+        return self._build_version_rejection(hello, mismatch.message)
+
+    def _build_version_rejection(self, hello: ClientHello, message: str) -> HandshakeRejection:
+        return HandshakeRejection(
+            "protocol_mismatch",
+            message,
             (
                 ("backend_protocol", PROTOCOL),
                 ("frontend_protocol", hello.protocol),
