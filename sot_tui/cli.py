@@ -257,6 +257,7 @@ def _dispatch_local_command(args: list[str]) -> int:
             _remove_old_rules()
             if message := _wait_for_starting_engine() or _upgrade_daemon():
                 print_stderr(f"sot-tui: {message}")
+            _migrate_home(verb)
         return _run_subcommand(module, args)
     if verb in {"-h", "--help", "help", "--help-all"}:
         from sot_tui.verbs.shared.command_overview import format_full_help, format_short_help
@@ -282,6 +283,12 @@ def _run_subcommand(module: ModuleType, args: list[str]) -> int:
 
         return print_agent_list(local_only="--local" in args)
     return int(module.main(args[1:]))
+
+
+def _migrate_home(verb: str = "") -> None:
+    from sot_tui.migrations.home.start import migrate_for_command
+
+    migrate_for_command(os.environ, verb)
 
 
 def _remove_old_rules() -> None:
@@ -375,6 +382,7 @@ def _open_dashboard(*, readonly: bool, on: str = "") -> int:
         raise RefusedError(reason)
     if not readonly:
         _remove_old_rules()
+        _migrate_home()
     try:
         with nullcontext() if readonly else start_lock.holding(os.environ):
             from sot_tui.screens.launch import main as open_dashboard

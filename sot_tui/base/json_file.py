@@ -56,13 +56,16 @@ class JsonFile(NamedTuple):
     disk: Disk
     path: str
     max_bytes: int = 1 << 23
+    is_versioned: bool = True
+    """False if its `format` is a migration's number, which is then read and written like any other field."""
 
     def read[T](self, parse: Callable[[dict[str, Any]], T]) -> T:
         """Read and parse the file. Raises OSError, including DamagedFileError and NewerFormatError."""
         try:
             fields = jsonline.decode_object(self.disk.read_with_size_limit(self.path, self.max_bytes))
-            require_supported_format(fields)
-            fields.pop(KEY, None)
+            if self.is_versioned:
+                require_supported_format(fields)
+                fields.pop(KEY, None)
             return parse(fields)
         except (jsonline.StrictJsonError, LookupError, TypeError, ValueError, AttributeError, OverflowError) as error:
             raise DamagedFileError(errno.EBADMSG, "it is damaged") from error
@@ -107,7 +110,7 @@ class JsonFile(NamedTuple):
             with suppress(OSError):  # the copy may exist from an earlier attempt
                 self.disk.link(self.path, f"{self.path}.damaged-{int(self.disk.stat(self.path).st_mtime)}")
         paths.make_folder(self.disk, os.path.dirname(self.path))
-        data = jsonline.encode_strict_json(add_format_version(fields)).encode()
+        data = jsonline.encode_strict_json(add_format_version(fields) if self.is_versioned else fields).encode()
         self.disk.replace(f"{self.path}.tmp.{os.getpid()}.{get_ident()}", self.path, data)
 
     def write_or_raise_user_error(

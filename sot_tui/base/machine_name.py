@@ -4,16 +4,14 @@ A laptop may get a new host name on every network. But the name is part of agent
 session identity files, so the first one is stored in `machine.json`. The machine id is stored with it, so that the name
 is ignored if the state folder is copied to another machine.
 
-The format version in `machine.json` also serves as the version of the whole state folder.
+The `format` in `machine.json` is that of the whole home, and belongs to `migrations/`.
 """
 
 from __future__ import annotations
 
-from contextlib import suppress
-
 from sot_tui.base import jsonline, paths
 from sot_tui.base.disk import Disk
-from sot_tui.base.json_file import DamagedFileError, JsonFile
+from sot_tui.base.json_file import JsonFile
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.process_proof import UNREADABLE_FIELD
 
@@ -35,7 +33,7 @@ def short_host_name(procs: ProcessInfoProvider) -> str:
 def get_stable_machine_name(environ: Mapping[str, str], procs: ProcessInfoProvider) -> str:
     """Return the stored name of this machine, or its current host name if none is stored."""
     current = short_host_name(procs)
-    stored = JsonFile(Disk(), machine_name_file_path(environ), 4096).read_fields_or_empty()
+    stored = JsonFile(Disk(), machine_name_file_path(environ), 4096, is_versioned=False).read_fields_or_empty()
     stored_name = jsonline.get_str(stored, "name")
     usable = stored_name not in {"", current} and stored_name.isprintable() and "/" not in stored_name
     if not usable:
@@ -49,9 +47,8 @@ def store_machine_name(
     disk: Disk, environ: Mapping[str, str], procs: ProcessInfoProvider, name: str | None = None
 ) -> None:
     """Store the machine's id with its name, which by default stays as it is. Raises OSError."""
-    stored = JsonFile(disk, machine_name_file_path(environ))
-    fields = {"id": procs.machine_id(), "name": name or get_stable_machine_name(environ, procs)}
-    with suppress(FileNotFoundError, DamagedFileError):
-        if stored.read(dict) == fields:
-            return
-    stored.write(fields)
+    file = JsonFile(disk, machine_name_file_path(environ), is_versioned=False)
+    stored = file.read_fields_or_empty()
+    fields = stored | {"id": procs.machine_id(), "name": name or get_stable_machine_name(environ, procs)}
+    if fields != stored:
+        file.write(fields)

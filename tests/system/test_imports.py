@@ -49,7 +49,8 @@ ROOMS = {
     "verbs": Weight(HEAVY | DEAR, LIGHT | {"notify", "servers", "verbs"}, standard_library_only=True),
     "wake": Weight(SCREEN | {"asyncio", "socket"}, LIGHT | {"wake"}),
     "notify": Weight(SCREEN, LIGHT | {"notify"}),
-    "engine": Weight(SCREEN, LIGHT | {"wake", "notify", "servers", "engine"}),
+    "migrations": Weight(SCREEN | {"asyncio"}, LIGHT | {"migrations"}, standard_library_only=True),
+    "engine": Weight(SCREEN, LIGHT | {"wake", "notify", "servers", "migrations", "engine"}),
 }
 """The rooms that are held to a weight. The screens are not: they draw."""
 CAPSULE = Weight(
@@ -125,7 +126,7 @@ def test_verb_run_through_the_entry_point_loads_no_heavy_modules(verb: str, comm
     assert cli.subcommand_module_name(verb) in ours
     # Without arguments, `review` must find out whether an agent runs it, and so reads the agents' definitions.
     never = HEAVY - {"tomllib"} if verb == "review" else HEAVY
-    _check(ours, ROOMS["verbs"]._replace(never=never))
+    _check(ours, Weight(never, ROOMS["verbs"].reaches | {"migrations"}, standard_library_only=True))
 
 
 def test_package_files_hold_only_a_docstring() -> None:

@@ -11,9 +11,10 @@ write, giving the reason.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base import json_file, machine_name, paths
+from sot_tui.base import machine_name
 from sot_tui.base.errors import RefusedError, SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.caller import ancestry
@@ -21,6 +22,8 @@ from sot_tui.comm import names
 from sot_tui.engine.control_socket import listener
 from sot_tui.engine.fleet_events import EngineRoleDecided
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.migrations.home.start import migrate_for_engine
+from sot_tui.migrations.runner import MigrationError
 from sot_tui.wire import client as wire, daemon_lock, endpoints
 
 if TYPE_CHECKING:
@@ -102,19 +105,19 @@ class EngineWriteLock:
         return self._keep_or_release(lock)
 
     def _keep_or_release(self, lock: daemon_lock.HeldDaemonLock) -> EngineRoleDecided:
-        """Keep a new lock, unless another daemon serves the socket or a newer version owns the files."""
+        """Keep a new lock, unless another daemon serves the socket or the files cannot be brought to our format."""
         other_daemon = self._probe_for_other_daemon()
         if other_daemon:
             daemon_lock.release_daemon_lock(self._home, lock)
             return EngineRoleDecided(EngineRole.VIEWER, other_daemon)
         try:
-            machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
-        except json_file.NewerFormatError as error:
+            migrate_for_engine(self._home, self._environ)
+        except MigrationError as error:
             daemon_lock.release_daemon_lock(self._home, lock)
-            state_folder = paths.daemon_state_folder(self._environ)
-            return EngineRoleDecided(EngineRole.READ_ONLY, f"{state_folder} is left alone: {error.strerror}")
-        except OSError, UnicodeError:
-            pass  # a full disk must not keep the engine from starting; the next start tries again
+            return EngineRoleDecided(EngineRole.READ_ONLY, error.message)
+        # A full disk must not keep the engine from starting; the next start tries again.
+        with suppress(OSError, UnicodeError):
+            machine_name.store_machine_name(self._home.disk, self._environ, self._home.procs)
         self._held = lock
         return EngineRoleDecided(EngineRole.HOST)
 

@@ -22,6 +22,7 @@ from sot_tui.comm.registry_lock import RegistryLockTimeout
 from sot_tui.engine.daemon.moved_tasks import FolderMove, MovedTasks
 from sot_tui.engine.terminals.store import TerminalRecordStore
 from sot_tui.fleet import former_names
+from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
@@ -72,6 +73,7 @@ def _keep_engines_out(home: CommHome, environ: Mapping[str, str]) -> Iterator[No
         first = "run `sotd stop`" if held.process_kind == "daemon" else "close the dashboard (q)"
         raise RefusedError(f"{first} first, then run this again; agents keep running")
     try:
+        migrate_for_engine(home, environ)
         yield
     finally:
         daemon_lock.release_daemon_lock(home, held)

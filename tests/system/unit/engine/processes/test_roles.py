@@ -106,7 +106,7 @@ def test_dashboard_in_a_terminal_that_we_started_is_read_only(home):
 
 def test_state_from_a_newer_version_and_its_lock_are_left_alone(home):
     paths.make_tui_state_folder(home.disk, os.environ)
-    Path(machine_name.machine_name_file_path(os.environ)).write_text('{"format": 2}')
+    Path(machine_name.machine_name_file_path(os.environ)).write_text('{"format": 999}')
     assert hosting.EngineWriteLock(home, os.environ, "").try_lock_and_decide_role().role is EngineRole.READ_ONLY
     assert not daemon_lock.is_daemon_lock_held(home, os.environ)
 

@@ -1,0 +1,87 @@
+"""Migrates the home when an engine, a dashboard or a command starts.
+
+Steps run only under the daemon lock, so never while an older engine uses the files. Hooks and agents' commands never
+migrate or wait: they may be in a sandbox, and an agent must not be held up.
+"""
+
+# ruff: noqa: PLC0415  (nearly every command finds the home up to date, and needs none of these imports)
+
+from __future__ import annotations
+
+import os
+
+from sot_tui.base import machine_name, paths
+from sot_tui.base.clock import SystemClock
+from sot_tui.base.disk import Disk
+from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.migrations.runner import MigrationError, StoredData, run_steps
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from sot_tui.base.clock import Clock
+    from sot_tui.comm.home import CommHome
+
+FORMAT = 53
+"""The number of the last step."""
+
+_MESSAGE_VERBS = frozenset({"join", "leave", "send", "poll", "relay", "list", "context"})
+"""These use the protocol's files, which have no migrations. So they work whatever the home's format is."""
+
+
+def migrate_for_engine(home: CommHome, environ: Mapping[str, str]) -> None:
+    """Bring the home up to date. The caller holds the daemon lock. Raises MigrationError."""
+    data = _describe_home(home.disk, home.clock, environ)
+    if not data.is_current():
+        with data.hold_lock():
+            _run_home_steps(data, environ)
+
+
+def migrate_for_command(environ: Mapping[str, str], verb: str = "") -> None:
+    """Bring the home up to date for a subcommand or the dashboard, unless an engine runs. Raises MigrationError."""
+    data = _describe_home(Disk(), SystemClock(), environ)
+    try:
+        if not data.is_current() and os.access(paths.daemon_state_folder(environ), os.W_OK):
+            _migrate_without_engine(data, environ)
+    except MigrationError:
+        if verb not in _MESSAGE_VERBS:
+            raise
+
+
+def _migrate_without_engine(data: StoredData, environ: Mapping[str, str]) -> None:
+    from sot_tui.caller import user_check
+    from sot_tui.comm.home import get_current_comm_home
+    from sot_tui.wire import daemon_lock
+
+    home = get_current_comm_home()
+    if user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
+        return
+    with data.hold_lock():
+        if data.is_current():
+            return
+        lock = daemon_lock.try_acquire_daemon_lock(home, environ, "command")
+        if isinstance(lock, daemon_lock.HeldDaemonLock):
+            try:
+                _run_home_steps(data, environ)
+            finally:
+                daemon_lock.release_daemon_lock(home, lock)
+
+
+def _run_home_steps(data: StoredData, environ: Mapping[str, str]) -> None:
+    from sot_tui.migrations.home.steps import STEPS
+
+    run_steps(data, STEPS, environ)
+
+
+def _describe_home(disk: Disk, clock: Clock, environ: Mapping[str, str]) -> StoredData:
+    state = paths.daemon_state_folder(environ)
+    return StoredData(
+        disk,
+        clock,
+        name=state,
+        latest=FORMAT,
+        format_file=machine_name.machine_name_file_path(environ),
+        lock_file=f"{state}/migration.lock",
+        backup_folder=f"{state}/backups",
+        folders={"state": state, "config": paths.config_folder(environ)},
+    )
