@@ -17,7 +17,6 @@ from tests.compat.release import DATA
 from tests.support.e2e.cli_sandbox import COMMAND
 from tests.support.polling import until
 
-SURFACE = json.loads((DATA / "59f187a/surface.json").read_text())
 COUPONS = "shop-wt-coupons-fixbox"
 WORKTREE = "shop-wt-coupons"
 OLD_ROOT = "/mnt/PLACEHOLDER"
