@@ -119,6 +119,5 @@ pictures: $(STAMP) ## regenerate the pictures in docs/pictures/; review each bef
 	$(BIN)/python -m tools.pictures
 	cp 'snapshots/test_cockpit/test_picture[list-80x24].txt' docs/pictures/list.txt
 
-docs: $(STAMP) ## regenerate the reference pages and docs/internals/scale.md
+docs: $(STAMP) ## regenerate the reference pages
 	$(BIN)/python tools/pages.py
-	$(BIN)/python -m tools.scale --write > /dev/null

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Check that each protocol rule is stated once and listed once in docs/internals/clauses.md, and that its tests exist.
+"""Check that each protocol rule is stated once and listed once in tests/protocol/clauses.md, and that its tests exist.
 
     tools/clauses.py                       check, and print the counts
     tools/clauses.py --missing             list the rules that have no test yet
@@ -20,7 +20,7 @@ from collections import Counter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-TABLE = ROOT / "docs" / "internals" / "clauses.md"
+TABLE = ROOT / "tests" / "protocol" / "clauses.md"
 PAGES = (ROOT / "docs" / "reference" / "protocol.md", ROOT / "docs" / "reference" / "notifier.md")
 PROOFS_PAGE = ROOT / "docs" / "internals" / "proofs.md"
 STATUS_KINDS = ("held", "missing", "out of scope")

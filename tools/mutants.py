@@ -2,8 +2,8 @@
 
 `python -m tools.mutants [PATH ...]` mutates each file of `DEFAULT_PATHS`, or the files named: it drops a call, negates
 a condition or shifts a bound. It then runs the quick tests that cover that line, those of its own file first, until one
-fails. Accepted survivors are listed with reasons in `docs/internals/mutants/accepted.toml`. With `--write`, each file's
-counts and survivors replace its old ones in `docs/internals/mutants/README.md`. Nothing else is changed.
+fails. Accepted survivors are listed with reasons in `tools/accepted_mutants.toml`. With `--write`, each file's
+counts and survivors replace its old ones in `tools/mutants.md`. Nothing else is changed.
 
 For code whose tests are not among `QUICK_TESTS`, name those that run in pytest's own process:
 
@@ -70,8 +70,8 @@ PROCESS_TESTS = {
     "sot_tui/base/text.py": ("tests/system/unit/base/test_text.py",),
 }
 """For each file, the tests that need a new process. They run on mutants that survive the quick tests."""
-ACCEPTED_FILE = ROOT / "docs" / "internals" / "mutants" / "accepted.toml"
-REPORT_FILE = ROOT / "docs" / "internals" / "mutants" / "README.md"
+ACCEPTED_FILE = ROOT / "tools" / "accepted_mutants.toml"
+REPORT_FILE = ROOT / "tools" / "mutants.md"
 
 _BOUNDS = {ast.Lt: ("<", "<="), ast.LtE: ("<=", "<"), ast.Gt: (">", ">="), ast.GtE: (">=", ">")}
 _IGNORED = shutil.ignore_patterns(".venv", ".git", "__pycache__", "snapshots", ".*cache")
@@ -95,7 +95,7 @@ class Mutant(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The mutant's key in accepted.toml. It has no line number, so it survives edits."""
+        """The mutant's key in accepted_mutants.toml. It has no line number, so it survives edits."""
         return f"{self.file}:{self.scope}:{self.kind}:{self.original}"
 
 
@@ -440,13 +440,13 @@ def _report_verdict(verdict: MutantVerdict, accepted: Mapping[str, str]) -> str:
 CAUGHT = ": caught by "
 ACCEPTED = ": accepted: "
 SURVIVED = ": **survived**"
-LISTED_SECTION = "chosen by hand"
+LISTED_SECTION = "listed mutations"
 """The report's section for the mutations in `tools.mutations`."""
 _REPORT_INTRO = """# Mutants
 
 Written by `make mutants`; do not edit. A mutant weakens one guard: it drops a call, negates a condition or shifts a
-bound. It is *caught* when a test fails, and *accepted* when none does and [accepted.toml](accepted.toml) says why.
-"chosen by hand" is the list in `tools/mutations.py`.
+bound. It is *caught* when a test fails, and *accepted* when none does and
+[accepted_mutants.toml](accepted_mutants.toml) says why. The "listed mutations" are in `tools/mutations.py`.
 
 The table counts each file as it was when last tested; `python -m tools.mutants --write PATH` tests it again. A mutant
 that is neither caught nor accepted is listed below the table, by line and function.

@@ -14,7 +14,7 @@ LAST_ROW = "| RUL-03 | missing: later |\n"
 LAST_RULE = "- **RUL-03** Nobody\n  waits.\n"
 LAST_SECTION = "## NOT\n\n1 clause\n\n| NOT-01 | out of scope: explains |\n"
 GOOD = {
-    "internals/clauses.md": f"""Here are all 4 ids.
+    "tests/protocol/clauses.md": f"""Here are all 4 ids.
 
 ## RUL
 
@@ -26,14 +26,16 @@ GOOD = {
 | RUL-02 | tests/test_it.py::test_write[twice] |
 {LAST_ROW}
 {LAST_SECTION}""",
-    "reference/protocol.md": f"[RUL](clauses.md#rul)\n\n**RUL-01, RUL-02** Write first; see RUL-03.\n\n{LAST_RULE}",
-    "reference/notifier.md": "[NOT](clauses.md#not)\n\n| **NOT-01** | One line |\n",
-    "internals/proofs.md": "`tests/test_it.py::test_write`\n",
+    "docs/reference/protocol.md": (
+        f"[RUL](clauses.md#rul)\n\n**RUL-01, RUL-02** Write first; see RUL-03.\n\n{LAST_RULE}"
+    ),
+    "docs/reference/notifier.md": "[NOT](clauses.md#not)\n\n| **NOT-01** | One line |\n",
+    "docs/internals/proofs.md": "`tests/test_it.py::test_write`\n",
 }
 
 
 def _check(folder: Path, changes: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
-    for name in ("tools", "docs", "docs/reference", "docs/internals", "tests"):
+    for name in ("tools", "docs", "docs/reference", "docs/internals", "tests", "tests/protocol"):
         (folder / name).mkdir()
     shutil.copy(CHECKER, folder / "tools")
     (folder / "tests" / "test_it.py").write_text("def test_write(): ...\n")
@@ -41,7 +43,7 @@ def _check(folder: Path, changes: dict[str, str], *options: str) -> subprocess.C
         text = good
         for was, now in changes.items():
             text = text.replace(was, now)
-        (folder / "docs" / name).write_text(text)
+        (folder / name).write_text(text)
     command = [sys.executable, "-I", str(folder / "tools" / "clauses.py"), *options]
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
@@ -57,7 +59,7 @@ def test_check_passes_if_every_id_has_its_row_and_its_rule(tmp_path: Path) -> No
         ({LAST_ROW: ""}, "RUL-03: the id has no row"),
         ({LAST_RULE: ""}, "RUL-03: the id has no rule"),
         ({LAST_ROW: "", LAST_RULE: ""}, "RUL-03: the id has no row"),
-        ({LAST_SECTION: "", GOOD["reference/notifier.md"]: ""}, "the sections count 3 ids"),
+        ({LAST_SECTION: "", GOOD["docs/reference/notifier.md"]: ""}, "the sections count 3 ids"),
         ({"RUL-01, ": ""}, "RUL-01: the id has no rule"),
         ({"One line": ""}, "NOT-01: the id has no rule"),
         ({LAST_ROW: LAST_ROW * 2}, "RUL-03: the id appears twice among the rows"),
@@ -87,4 +89,4 @@ def test_hold_with_a_test_marks_the_clause_as_held(tmp_path: Path) -> None:
 @pytest.mark.parametrize("words", [["RUL-01"], ["RUL-09", "tests/test_it.py::test_write"]])
 def test_hold_without_a_test_or_a_clause_leaves_the_table_unchanged(tmp_path: Path, words: list[str]) -> None:
     assert _check(tmp_path, {}, "--hold", *words).returncode == 1
-    assert (tmp_path / "docs" / "internals" / "clauses.md").read_text() == GOOD["internals/clauses.md"]
+    assert (tmp_path / "tests" / "protocol" / "clauses.md").read_text() == GOOD["tests/protocol/clauses.md"]

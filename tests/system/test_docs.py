@@ -13,7 +13,7 @@ import pytest
 from sot_tui.agents.releases.versions import TESTED
 
 ROOT = Path(__file__).parents[2]
-PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")), ROOT / "tests/protocol/clauses.md"]
 _TEST_INPUT = (ROOT / "tests" / "data", ROOT / "tests/answers/questions", ROOT / "tests" / "compat" / "data")
 """These name the files of invented projects, or of earlier releases."""
 _DOCS_PATH = re.compile(r"(?<![\w/.-])docs/[\w/-]*(?:\.(?:md|toml|svg)\b|/(?![\w{]))")

@@ -21,7 +21,8 @@ from tests.support.programs import QUOTED_COMMAND
 
 RUNNER = CASES.parent / "run.py"
 COMMAND = Path(sys.executable).with_name("sot-tui")
-DOCS = Path(__file__).parents[3] / "docs" / "internals"
+CLAUSES = Path(__file__).parents[1] / "clauses.md"
+DEPARTURES = Path(__file__).parents[3] / "docs" / "internals" / "departures.md"
 
 NOT_OF_THIS_CLIENT = {
     "the client runs no such tool (--tools: it does)",  # README: "hold only for a client that runs that tool"
@@ -104,8 +105,8 @@ def test_each_case_that_the_contract_does_not_support_has_a_named_verdict() -> N
     cases = [json.loads(path.read_text(encoding="utf-8")) for path in CASES.glob("*.json")]
     undecided = {case["id"] for case in cases if verdicts.is_undecided(case)}
     assert undecided <= set(verdicts.table()) <= {case["id"] for case in cases}
-    clauses = re.findall(r"^\| ([A-Z0-9]+-\d+) \|", (DOCS / "clauses.md").read_text("utf-8"), re.MULTILINE)
-    sections = dict(part.split("\n", 1) for part in (DOCS / "departures.md").read_text("utf-8").split("\n## ")[1:])
+    clauses = re.findall(r"^\| ([A-Z0-9]+-\d+) \|", CLAUSES.read_text("utf-8"), re.MULTILINE)
+    sections = dict(part.split("\n", 1) for part in DEPARTURES.read_text("utf-8").split("\n## ")[1:])
     for name, verdict in verdicts.table().items():
         assert verdict.decided_by, name
         assert set(verdict.decided_by) <= {*clauses, *sections}, name
