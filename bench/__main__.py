@@ -1,6 +1,6 @@
 """`python -m bench [name ...]`: run all benchmarks, or the named parts (modules here), and print the table.
 
-With `--write`, each part's rows replace their old ones in docs/internals/benchmarks.md as soon as they are measured.
+With `--write`, the figures that docs/internals/benchmarks.md shows are replaced as soon as their part is measured.
 `--quick` runs three rounds of each, to check that all of them work. If a figure fails, its row gives the reason, the
 others still run, and the exit code is 1. Each part has its own process, so a crash loses only that part.
 """
@@ -15,6 +15,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 import traceback
 from functools import partial
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from bench.shared.measure import Figure
 
 _MODULES = {module.name for module in pkgutil.iter_modules([str(Path(__file__).parent)])} - {"__main__", "shared"}
-_PARTS = list(dict.fromkeys([*table.HEADLINES.values(), *sorted(_MODULES)]))
+_PARTS = sorted(_MODULES)
 _RESULTS_PAGE = Path(__file__).parent.parent / "docs" / "internals" / "benchmarks.md"
 _QUICK_ROUNDS = 3
 _TIMEOUT_SECS = 900
@@ -68,18 +69,15 @@ def _measure_part(name: str) -> int:
     with tempfile.TemporaryDirectory(prefix="bench-", dir=parent, ignore_cleanup_errors=True) as folder:
         for row in _measure_rows(name, Path(folder, name)):
             print(table.format_terminal_row(row), flush=True)
+            if note := table.find_profile_note(row[0]):
+                print(textwrap.fill(note, width=120, initial_indent="    ", subsequent_indent="    "), flush=True)
             rows.append(row)
-    start_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(began))
-    duration_and_load = f"{time.time() - began:.0f} s, load {load:.1f} to {os.getloadavg()[0]:.1f}"
-    print(f"{name}: {start_time}, {duration_and_load}", flush=True)
+    day = time.strftime("%Y-%m-%d", time.localtime(began))
+    run_details = f"{day}, load {load:.1f} to {os.getloadavg()[0]:.1f}, {_describe_machine()}"
+    print(f"{name}: {time.time() - began:.0f} s, {run_details}", flush=True)
     if "--write" in sys.argv:
         old_page = _RESULTS_PAGE.read_text(encoding="utf-8") if _RESULTS_PAGE.exists() else ""
-        _RESULTS_PAGE.write_text(
-            table.update_results_page(
-                old_page, _PARTS, name, (start_time, duration_and_load, _describe_machine()), rows
-            ),
-            encoding="utf-8",
-        )
+        _RESULTS_PAGE.write_text(table.update_results_page(old_page, name, run_details, rows), encoding="utf-8")
     return 1 if any(map(table.is_missing, rows)) else 0
 
 

@@ -1,4 +1,4 @@
-"""Formats results for the terminal and for docs/internals/benchmarks.md, where each part is replaced separately."""
+"""Formats results for the terminal and for docs/internals/benchmarks.md, which keeps a few of them."""
 
 from __future__ import annotations
 
@@ -15,16 +15,7 @@ if TYPE_CHECKING:
 TITLES = ("figure", "ours", "peer", "ratio", "target", "reached")
 _TERMINAL_ROW_FORMAT = "{:58} {:>30} {:>28} {:>22}  {:14} {}"
 _MISSING = "missing: "
-HEADLINES = {
-    "one Bash call": "claude",
-    "bytes sent while typing": "traffic",
-    "bytes sent for one cursor move": "traffic",
-    "CPU a second": "ccmanager",
-    "dashboard at rest, running": "idle",
-    "Ctrl+S in the form": "claude",
-}
-"""The figures under "What sot-tui costs", by the start of their names, and the part that measures each."""
-_SUMMARY = {
+_PAGE_FIGURES = {
     "start to the first frame": "The dashboard appears after you start it",
     "key to its echo painted, 60 more agents at work": "A key that you type to an agent shows, while 60 others work",
     "a question to the list, 60 agents at work": "An agent's question appears in the list, while 60 others work",
@@ -34,42 +25,28 @@ _SUMMARY = {
     "landing 20 branches": "Twenty branches land, with a check that takes 30 s",
     "dashboard at rest, running 60 terminals": "The dashboard's share of one core, with 60 idle agents",
 }
-"""The figures that open the page, by their full names, and what each means to a user."""
-_SUMMARY_INTRO = """# Benchmarks
+"""The figures on the page, by their full names, and what each means to a user."""
+_PAGE_HEAD = """# Benchmarks
 
-These are the figures that you feel in daily use. Each is a median, with the middle half of its rounds in brackets.
+These are the figures that you feel in daily use.
 
-| what you notice | measured | its row in the tables below |
-| --- | ---: | --- |
+| What you notice | Measured | Peer | Target | Reached | Part | Run |
+| --- | ---: | ---: | --- | --- | --- | --- |
 """
-_IN_SUMMARY = "[at the top](#benchmarks)"
-"""Stands in the long tables for a value that the summary has."""
-_METHOD = """
+_PAGE_FOOT = """
 ## Method
 
-`make bench` measures everything on this page and rewrites it. Ours and the peer are measured in the same run, so a busy
-moment affects both.
+`make bench` measures these figures and rewrites this page. It also prints many others, such as comparisons with tmux
+and with an agent that runs alone. `python -m bench PART` measures one part, and `--write` updates its rows here.
 
 * A figure is the median of its rounds, with the middle half in brackets. A percentage is a share of one core.
-* A ratio (×) is ours divided by the peer's, so lower is better.
-* A target applies to the median, unless it says `p99`. With 100 rounds or fewer, that is close to the slowest round.
+* A peer is measured in the same run, so a busy moment affects both. A ratio (×) is ours divided by the peer's.
+* A target without a unit is for the ratio. It applies to the median, unless it says `p99`. With 100 rounds or fewer,
+  that is close to the slowest round.
 * A *bare Textual app* shows one word, a clock or a count of keys. A *bare watcher* is `watchfiles` and one file read.
-* The last column says what bounds a figure. It comes from `bench/shared/profiles.toml`.
-
-## What sot-tui costs
-
-"""
-_SECOND_TABLE_INTRO = """
-## Waits, and guards against regressions
-
-A figure has a target only if a user would notice missing it. The others are kept to compare one version with the next.
-Each bold row gives the command for one part (add `--write` to update its rows in both tables), and when and on which
-machine it ran.
-
+* [`profiles.toml`](../../bench/shared/profiles.toml) says what bounds a figure. The command prints that below its row.
 """
 _PROFILES: dict[str, str] = tomllib.loads(Path(__file__).with_name("profiles.toml").read_text(encoding="utf-8"))
-_PART = re.compile(r"^\| \*\*(\w+)\*\* .*\n(?:\| (?!\*\*).*\n)*", re.MULTILINE)
-_SUMMARY_ROW = re.compile(r"^\| [^|]+ \| (?P<value>[^|]+) \| (?P<name>[^|]+) \|$", re.MULTILINE)
 _FOLDERS = re.compile(r"(?:/[\w.-]+)+/")
 
 
@@ -114,52 +91,28 @@ def format_terminal_row(cells: Sequence[str]) -> str:
     return _TERMINAL_ROW_FORMAT.format(*cells).rstrip()
 
 
-def update_results_page(
-    old_page: str, parts: Sequence[str], name: str, run_details: Sequence[str], rows: Sequence[Sequence[str]]
-) -> str:
-    """Return the results page with one part's rows replaced. Parts that are not in `parts` are dropped."""
-    old_top, _, old_rest = _restore_summary_values(old_page).partition(_SECOND_TABLE_INTRO)
-    new_lines = [_format_markdown_row((*cells, _find_profile_note(cells[0]))) for cells in rows]
-    top = [
-        line
-        for start, part in HEADLINES.items()
-        for line in (new_lines if part == name else old_top.splitlines(keepends=True))
-        if line.startswith(f"| {start}")
-    ]
-    by_part = {match[1]: match[0] for match in _PART.finditer(old_rest)}
-    title = _format_markdown_row((f"**{name}** `python -m bench {name}`", *run_details))
-    by_part[name] = title + "".join(line for line in new_lines if line not in top)
-    head = _format_markdown_row([*TITLES, "what bounds it"]) + _format_markdown_row(
-        ["---", "---:", "---:", "---:", "---", "---", "---"]
-    )
-    rest = [by_part.get(part, "") for part in parts]
-    return _prepend_summary("".join([_METHOD, head, *top, _SECOND_TABLE_INTRO, head, *rest]))
+def update_results_page(old_page: str, part: str, run_details: str, rows: Sequence[Sequence[str]]) -> str:
+    """Return the results page with the figures of one part replaced."""
+    old_lines = old_page.splitlines(keepends=True)
+    measured = {cells[0]: cells for cells in rows}
+    lines = []
+    for name, meaning in _PAGE_FIGURES.items():
+        if name in measured:
+            _, ours, peer, ratio, target, reached = measured[name]
+            comparison = f"{peer}: {ratio}" if ratio else peer
+            lines.append(_format_markdown_row((meaning, ours, comparison, target, reached, f"`{part}`", run_details)))
+        else:
+            lines += [line for line in old_lines if line.startswith(f"| {meaning} |")]
+    return "".join([_PAGE_HEAD, *lines, _PAGE_FOOT])
 
 
-def _prepend_summary(tables: str) -> str:
-    """Return the whole page. The summary's values are moved out of the long tables, so that each stands once."""
-    summary = []
-    for name, meaning in _SUMMARY.items():
-        if row := re.search(rf"^\| {re.escape(name)} \| ([^|]+) \|", tables, re.MULTILINE):
-            summary.append(f"| {meaning} | {row[1]} | {name} |\n")
-            tables = tables[: row.start(1)] + _IN_SUMMARY + tables[row.end(1) :]
-    return "".join([_SUMMARY_INTRO, *summary, tables])
-
-
-def _restore_summary_values(page: str) -> str:
-    """Return the page with the summary's values back in their rows of the long tables."""
-    for row in _SUMMARY_ROW.finditer(page):
-        page = page.replace(f"| {row['name']} | {_IN_SUMMARY} |", f"| {row['name']} | {row['value']} |")
-    return page
-
-
-def _find_profile_note(figure: str) -> str:
+def find_profile_note(figure: str) -> str:
+    """Return what is known to bound a figure, or an empty string."""
     return next((note for start, note in _PROFILES.items() if figure.startswith(start)), "")
 
 
 def _format_markdown_row(cells: Sequence[str]) -> str:
-    padded = [*cells, *[""] * (len(TITLES) + 1 - len(cells))]
-    return f"| {' | '.join(cell.strip().replace('|', '¦') for cell in padded)} |\n"
+    return f"| {' | '.join(cell.strip().replace('|', '¦') for cell in cells)} |\n"
 
 
 def _format_sample(value: float, unit: str) -> str:
