@@ -246,7 +246,7 @@ def _dispatch_local_command(args: list[str]) -> int:
         text_after = module.text_after(args[1:]) if hasattr(module, "text_after") else None
         if print_help_if_requested(args[1:], module.USAGE, text_after):
             return 0
-        if verb != "hook" and any(map(os.environ.get, _AGENT_VARIABLES)):
+        if verb != "hook" and _is_run_by_agent():
             from sot_tui.verbs.shared import agent_command
 
             agent_command.prepare(verb)
@@ -254,10 +254,9 @@ def _dispatch_local_command(args: list[str]) -> int:
                 print_stderr(failure)
                 return 1
         if verb not in NEVER_UPGRADE:
-            _remove_old_rules()
-            if message := _wait_for_starting_engine() or _upgrade_daemon():
-                print_stderr(f"sot-tui: {message}")
-            _migrate_home(verb)
+            from sot_tui import startup
+
+            startup.prepare_for_command(verb, is_run_by_agent=_is_run_by_agent())
         return _run_subcommand(module, args)
     if verb in {"-h", "--help", "help", "--help-all"}:
         from sot_tui.verbs.shared.command_overview import format_full_help, format_short_help
@@ -277,78 +276,16 @@ def _dispatch_local_command(args: list[str]) -> int:
     return 2
 
 
+def _is_run_by_agent() -> bool:
+    return any(map(os.environ.get, _AGENT_VARIABLES))
+
+
 def _run_subcommand(module: ModuleType, args: list[str]) -> int:
     if _wants_dashboard_lines(args):
         from sot_tui.printing.agent_list import print_agent_list
 
         return print_agent_list(local_only="--local" in args)
     return int(module.main(args[1:]))
-
-
-def _migrate_home(verb: str = "") -> None:
-    from sot_tui.migrations.home.start import migrate_for_command
-
-    migrate_for_command(os.environ, verb)
-
-
-def _remove_old_rules() -> None:
-    from sot_tui.hooks import old_rules
-
-    kept = old_rules.remove_unedited_files(os.environ)
-    is_read_by_user = os.isatty(2) and not any(map(os.environ.get, _AGENT_VARIABLES))
-    if kept and is_read_by_user and (warning := old_rules.warn_once(os.environ, kept)):
-        from sot_tui.verbs.shared.console import print_stderr
-
-        print_stderr(f"sot-tui: {warning}")
-
-
-def _wait_for_starting_engine() -> str | None:
-    """Wait for an engine that is starting, unless another one listens. Return a message if it takes too long."""
-    if os.environ.get("SOT_WORKSPACE_ID"):  # an agent in one of our terminals must not be held up
-        return None
-    from sot_tui.base import start_lock
-
-    if not start_lock.is_held(os.environ):
-        return None
-    from sot_tui.comm.home import get_current_comm_home
-    from sot_tui.wire import endpoints
-
-    home = get_current_comm_home()
-    deadline = home.clock.monotonic() + start_lock.WAIT_SECS
-    while start_lock.is_held(os.environ) and not endpoints.is_engine_listening(home, os.environ):
-        if home.clock.monotonic() >= deadline:
-            return "a dashboard or the background service is still starting, so this command runs without it"
-        home.clock.sleep(start_lock.POLL_SECS)
-    return None
-
-
-def _upgrade_daemon() -> str | None:
-    """Replace a running daemon of an older version, and return a message for the user.
-
-    Usually there is nothing to replace, and the check costs one small file read.
-    """
-    if os.environ.get("SOT_WORKSPACE_ID"):
-        return None
-    from sot_tui.base import about, paths
-    from sot_tui.base.errors import SotError
-
-    try:
-        with open(paths.daemon_lock_path(os.environ), "rb") as lock:
-            # The fourth line is the engine's version. It is read here because `daemon_lock` imports much more.
-            is_current = lock.read(4096).split(b"\n")[3:4] == [about.get_package_version().encode()]
-        if is_current and not os.path.exists(paths.upgrade_marker_path(os.environ)):
-            return None
-        from sot_tui.comm.home import get_current_comm_home
-        from sot_tui.wire import versions
-
-        home = get_current_comm_home()
-        if not versions.is_engine_outdated_or_upgrading(home, os.environ):
-            return None
-    except OSError, SotError:
-        return None  # no engine has run yet, or the verb reports what is wrong
-    from sot_tui.engine.daemon import restart
-
-    return restart.upgrade_daemon(home, os.environ)
 
 
 def subcommand_module_name(verb: str) -> str:
@@ -381,8 +318,9 @@ def _open_dashboard(*, readonly: bool, on: str = "") -> int:
     if reason:
         raise RefusedError(reason)
     if not readonly:
-        _remove_old_rules()
-        _migrate_home()
+        from sot_tui import startup
+
+        startup.prepare_for_dashboard(is_run_by_agent=_is_run_by_agent())
     try:
         with nullcontext() if readonly else start_lock.holding(os.environ):
             from sot_tui.screens.launch import main as open_dashboard

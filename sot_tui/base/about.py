@@ -13,7 +13,8 @@ from sot_tui.base.light_typing import NamedTuple
 
 RELEASE = "0.9.0"
 UNKNOWN = "(not installed)"
-_ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+INSTALLATION = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+"""The folder that holds this package: a `site-packages`, or a clone."""
 
 
 class Build(NamedTuple):
@@ -60,7 +61,7 @@ def format_version(commit: str) -> str:
     return f"{RELEASE}+g{commit}" if commit else RELEASE
 
 
-def read_build_commit(root: str = _ROOT) -> str:
+def read_build_commit(root: str = INSTALLATION) -> str:
     """Return the short hash of the commit that this program was built from, or "" if it is unknown.
 
     If the build had uncommitted changes, the hash is followed by a dot and a suffix.
@@ -73,7 +74,7 @@ def read_build_commit(root: str = _ROOT) -> str:
 
 
 @cache
-def read_commit_time(root: str = _ROOT) -> str:
+def read_commit_time(root: str = INSTALLATION) -> str:
     """Return the time of this build's commit in epoch seconds, or "" if it is unknown.
 
     The time tells which of two builds of the same release is newer.

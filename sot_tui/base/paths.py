@@ -94,6 +94,11 @@ def upgrade_marker_path(environ: Mapping[str, str]) -> str:
     return f"{daemon_state_folder(environ)}/upgrade.lock"
 
 
+def asked_to_restart_path(environ: Mapping[str, str]) -> str:
+    """Return the path of the file that names the older engine which the user was last asked to restart."""
+    return f"{daemon_state_folder(environ)}/asked-to-restart"
+
+
 def daemon_log_path(environ: Mapping[str, str]) -> str:
     """Return the path of the background daemon's log."""
     return f"{daemon_state_folder(environ)}/sotd.log"

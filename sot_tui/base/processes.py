@@ -214,10 +214,6 @@ def find_port_of_family(pid: int, max_processes: int = 64) -> int:
     return min((port for member in list_family(pid, max_processes) for port in list_listening_ports(member)), default=0)
 
 
-def has_file_open(pid: int, path: str) -> bool | UnknownProcessInfo:
-    return _query_process_backend(pid, lambda backend: backend.has_file_open(pid, path), False)
-
-
 def read_session_leader_pid(pid: int) -> int | UnknownProcessInfo:
     """Return the pid of the leader of a process's session. That leader may have exited."""
     try:

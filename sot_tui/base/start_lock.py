@@ -28,16 +28,33 @@ _held: list[int] = []
 @contextmanager
 def holding(environ: Mapping[str, str]) -> Iterator[None]:
     """Hold the lock until `release` is called or the block ends. Do nothing if another engine is starting."""
-    from sot_tui.base.disk import Disk  # noqa: PLC0415  (commands only test the lock)
-
-    with suppress(OSError):
-        paths.make_daemon_state_folder(Disk(), environ)
-        _held.append(_open_state_root(environ))
-        fcntl.flock(_held[-1], fcntl.LOCK_EX | fcntl.LOCK_NB)
+    adopt(try_acquire(environ))
     try:
         yield
     finally:
         release()
+
+
+def try_acquire(environ: Mapping[str, str]) -> int | None:
+    """Take the lock and return its descriptor, or None if that fails. `release` ends it only after `adopt`."""
+    from sot_tui.base.disk import Disk  # noqa: PLC0415  (commands only test the lock)
+
+    with suppress(OSError):
+        paths.make_daemon_state_folder(Disk(), environ)
+        descriptor = _open_state_root(environ)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError:
+            os.close(descriptor)
+        else:
+            return descriptor
+    return None
+
+
+def adopt(descriptor: int | None) -> None:
+    """Make an acquired lock that of this process's start."""
+    if descriptor is not None:
+        _held.append(descriptor)
 
 
 def release() -> None:

@@ -14,7 +14,7 @@ from sot_tui.agents import catalog
 from sot_tui.agents.adapters.lookup import get_adapter
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.session import CachedFileReader
-from sot_tui.base import processes
+from sot_tui.base import processes, start_lock
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.wire import hook_to_engine
 
@@ -128,9 +128,13 @@ def forward_permission_request(
     write_answer: Callable[[bytes], None],
 ) -> None:
     """Send the request to the engine, wait for the user's answer, and pass it to `write_answer`."""
-    connection = None if dialog.has_agent_server else hook_to_engine.connect_to_engine(home, engine_environ)
-    if connection is None or not dialog.wait_for_dialog():
+    if dialog.has_agent_server:
         return
+    is_engine_starting = start_lock.is_held(engine_environ)
+    connection = hook_to_engine.connect_to_engine(home, engine_environ)
+    if not (connection or is_engine_starting) or not dialog.wait_for_dialog():
+        return
+    connection = connection or _reconnect_to_engine(home, engine_environ, dialog)
     fields = {
         "agent": dialog.definition.key,
         "since": dialog.started_at,

@@ -14,10 +14,10 @@ import os
 import sys
 from contextlib import suppress
 
-from sot_tui.base import about, paths, processes
+from sot_tui.base import about, paths
 from sot_tui.base.disk import read_first_bytes
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
-from sot_tui.base.process_backends import posix_lock, procfs
+from sot_tui.base.process_backends import posix_lock
 from sot_tui.comm.mounts import NETWORK_TYPES, find_mount_for_path_cached
 
 if TYPE_CHECKING:
@@ -46,9 +46,14 @@ class DaemonLockHolder(NamedTuple):
     process_kind: str = ""
     """`dashboard` or `daemon`, or empty if unknown. Untrusted text."""
     version: str = ""
-    """Empty for the releases up to 6117d3b6."""
     built: str = ""
     """The commit time of the holder's build, from `about.read_commit_time`."""
+    installation: str = ""
+    """The folder whose new builds the holder moves to by itself, or empty if it does not."""
+
+    @property
+    def build(self) -> about.Build:
+        return about.Build(self.version, self.built)
 
 
 class DaemonLockUnavailable(NamedTuple):
@@ -59,9 +64,12 @@ class DaemonLockUnavailable(NamedTuple):
 
 
 def try_acquire_daemon_lock(
-    home: CommHome, environ: Mapping[str, str], process_kind: str = "dashboard"
+    home: CommHome, environ: Mapping[str, str], process_kind: str = "dashboard", kept: HeldDaemonLock | None = None
 ) -> HeldDaemonLock | DaemonLockHolder | DaemonLockUnavailable:
-    """Try once to acquire the daemon lock, without blocking. `process_kind` is recorded in the lock file."""
+    """Try once to acquire the daemon lock, without blocking. `process_kind` is recorded in the lock file.
+
+    `kept` is the lock that this process has held since before an `exec`. It is taken over without being released.
+    """
     path = paths.daemon_lock_path(environ)
     kind = _detect_network_filesystem(home, paths.daemon_state_folder(environ))
     if kind:
@@ -69,13 +77,12 @@ def try_acquire_daemon_lock(
             f"{paths.daemon_state_folder(environ)} is on {kind}, where no lock shows whether another dashboard runs; "
             "set XDG_STATE_HOME to a folder on this machine's own disk"
         )
-    # One line for each field of `DaemonLockHolder`, in order.
-    record = (
-        f"{home.procs.pid()}\n{home.path}\n{process_kind}\n{about.get_package_version()}\n{about.read_commit_time()}\n"
+    holder = DaemonLockHolder(
+        str(home.procs.pid()), home.path, process_kind, *about.get_running_build(), about.INSTALLATION
     )
     try:
         paths.make_daemon_state_folder(home.disk, environ)
-        descriptor = home.disk.open(path, os.O_RDWR | os.O_CREAT)
+        descriptor = kept.descriptor if kept else home.disk.open(path, os.O_RDWR | os.O_CREAT | os.O_APPEND)
     except OSError as error:
         return DaemonLockUnavailable(f"{path} could not be opened: {error.strerror}")
     try:
@@ -87,11 +94,13 @@ def try_acquire_daemon_lock(
         return DaemonLockUnavailable(f"{path} could not be locked: {error.strerror}")
     with suppress(OSError):  # the lock is valid even if the record cannot be written
         home.disk.truncate(descriptor, 0)
-        home.disk.write(descriptor, os.fsencode(record))
-    try:
-        return HeldDaemonLock(descriptor, posix_lock.recreate_and_lock_file(paths.daemon_pid_lock_path(environ)))
-    except OSError:  # others then verify this engine as they do one of an earlier release
-        return HeldDaemonLock(descriptor)
+        home.disk.write(descriptor, os.fsencode("".join(f"{field}\n" for field in holder)))
+    proof = None
+    with suppress(OSError):  # the lock still excludes other engines, but hooks will not trust this one
+        proof = posix_lock.recreate_and_lock_file(paths.daemon_pid_lock_path(environ))
+    if kept and kept.proof is not None:
+        posix_lock.release_lock(kept.proof)
+    return HeldDaemonLock(descriptor, proof)
 
 
 def release_daemon_lock(home: CommHome, held: HeldDaemonLock) -> None:
@@ -124,7 +133,7 @@ def read_last_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonL
     except OSError:
         return DaemonLockHolder("")
     # Another daemon implementation may write anything here.
-    return DaemonLockHolder(*lines[:5]) if lines[0].isdecimal() else DaemonLockHolder("")
+    return DaemonLockHolder(*lines[: len(DaemonLockHolder._fields)]) if lines[0].isdecimal() else DaemonLockHolder("")
 
 
 def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> DaemonLockHolder:
@@ -140,17 +149,12 @@ def find_current_lock_holder(home: CommHome, environ: Mapping[str, str]) -> Daem
 
 def is_daemon_lock_held_by_process(home: CommHome, environ: Mapping[str, str], pid: int) -> bool:
     """Return whether the kernel confirms that process `pid` holds the daemon lock. False if it cannot be checked."""
-    is_recorded = read_last_lock_holder(home, environ).pid == str(pid)
-    with suppress(OSError):
-        if is_recorded and posix_lock.find_lock_holder_pid(paths.daemon_pid_lock_path(environ)) == pid:
-            return True
-    # Engines up to release 6117d3b6 hold no POSIX lock.
-    with suppress(OSError):
-        if processes.has_procfs():
-            return procfs.holds_exclusive_flock(pid, paths.daemon_lock_path(environ))
-        has_lock_file = is_recorded and processes.has_file_open(pid, paths.daemon_lock_path(environ)) is True
-        return has_lock_file and is_daemon_lock_held(home, environ)
-    return False
+    if read_last_lock_holder(home, environ).pid != str(pid):
+        return False
+    try:
+        return posix_lock.find_lock_holder_pid(paths.daemon_pid_lock_path(environ)) == pid
+    except OSError:
+        return False
 
 
 def _close_quietly(home: CommHome, descriptor: int) -> None:

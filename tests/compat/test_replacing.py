@@ -1,11 +1,13 @@
-"""The user's commands replace an older daemon, and nothing else does."""
+"""A daemon moves to a new build by itself. One that does not is replaced by the user's commands, and nothing else."""
 
+import fcntl
 import json
 import os
 import re
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -13,10 +15,9 @@ from pathlib import Path
 import pytest
 
 import sot_tui
-from sot_tui.base import about, paths, processes
+from sot_tui.base import about, machine_name, paths, processes
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.wire import daemon_lock, versions
-from sot_tui.wire.daemon_lock import DaemonLockHolder
+from sot_tui.wire import daemon_lock
 from tests.answers.questions import ntfy_server
 from tests.answers.questions.question_sessions import QuestionSession
 from tests.compat.release import archive
@@ -27,6 +28,7 @@ SOTD = str(Path(sys.executable).with_name("sotd"))
 QUOTED_SOTD = shlex.quote(SOTD)
 QUOTED_COMMAND = shlex.quote(COMMAND)
 UPGRADED = "Upgraded the background service"
+LAST_RELEASE = "f219219"
 
 
 @pytest.fixture(scope="module")
@@ -40,11 +42,15 @@ def install(tmp_path_factory):
         if isinstance(build, str):
             return archive(build, folder)
         shutil.copytree(sot_tui.__path__[0], folder / "sot_tui")
-        (folder / "sot_tui/COMMIT").write_text(f"{build:07x}"[-7:])
-        (folder / "sot_tui/COMMIT_TIME").write_text(str(build))
+        stamp(folder, build)
         return folder
 
     return folder_of
+
+
+def stamp(folder, build):
+    (folder / "sot_tui/COMMIT_TIME").write_text(str(build))
+    (folder / "sot_tui/COMMIT").write_text(f"{build:07x}")
 
 
 def engine():
@@ -64,11 +70,35 @@ def run(*words, **variables):
     return subprocess.run([COMMAND, *words], env=os.environ | variables, capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize(
-    "release", ["59f187a", "6117d3b6", "b35f239", "b0aee30", "049137a", "2d6cb4a", "473d09c", "d538620"]
-)
-def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, install, claude, release):
-    start(machine, install(release), f"exec {QUOTED_SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
+def test_daemon_moves_to_a_new_build_by_itself(machine, install, claude):
+    site = shutil.copytree(install(1), machine.folder / "installed")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(machine.folder / "notify"))
+        systemd.settimeout(120)
+        variables = {"NOTIFY_SOCKET": systemd.getsockname(), "WATCHDOG_USEC": "500000000"}
+        start(machine, site, f"export WATCHDOG_PID=$$; exec {QUOTED_SOTD} run --replace", **variables)
+        row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
+        agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
+        hook = claude.ask()
+        until(machine.answerable_requests)
+
+        stamp(site, 2)
+        assert [systemd.recv(99), systemd.recv(99)] == [b"READY=1", b"WATCHDOG_USEC=600000000"]
+        until(lambda: not machine.ask("ping") or engine().built == "2")
+        assert daemon_lock.is_daemon_lock_held(get_current_comm_home(), os.environ)
+        in_between = run("needs", "--json", PYTHONPATH=str(site), SOT_WORKSPACE_ID=row.id)
+        assert (in_between.returncode, in_between.stderr) == (0, "")
+        assert [systemd.recv(99), systemd.recv(99)] == [b"READY=1", b"WATCHDOG_USEC=500000000"]
+
+    assert (engine().pid, engine().built) == (str(machine.daemon.pid), "2")
+    assert agent in row.text()
+    (request,) = until(lambda: json.loads(run("needs", "--json", PYTHONPATH=str(site)).stdout)["needs"])
+    assert run("answer", request["id"], "1", PYTHONPATH=str(site)).returncode == 0
+    assert hook.decision()["behavior"] == "allow"
+
+
+def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, install, claude):
+    start(machine, install(LAST_RELEASE), f"exec {QUOTED_SOTD} run --while-rows", ONLY_THE_DAEMON_HAS="\udcff")
     row = machine.start_row("none", "sh", "-c", "echo pid$$.; exec cat")
     agent = until(lambda: re.search(r"pid\d+\.", row.text()))[0]
     hook = claude.ask()
@@ -101,7 +131,7 @@ def test_buttons_and_queued_prompts_survive_replacing_the_daemon(machine, instal
         monkeypatch.setenv("STEWARD_NTFY_URL", server.url)
         monkeypatch.setenv("STEWARD_NTFY_TOKEN", ntfy_server.TOKEN)
         phone = ntfy_server.Phone(server.url)
-        old = str(install("6117d3b6"))
+        old = str(install(LAST_RELEASE))
         assert run("notify", "answers", "on", PYTHONPATH=old).returncode == 0
         start(machine, old)
         until(lambda: machine.ask("tui.person")["live"])
@@ -120,9 +150,7 @@ def test_buttons_and_queued_prompts_survive_replacing_the_daemon(machine, instal
         phone.tap(push, "v2")
         assert asker.wait("@operator", question) == (0, "answered", "v2")
         assert row.line()["queue"]["count"] == 1
-        # That release numbered a permission's answers differently, so its buttons are void and the push comes again.
-        phone.tap(phone.wait_for_push("make clean"), "Yes")
-        phone.tap(phone.wait_for_push("make clean", 2), "No")
+        phone.tap(phone.wait_for_push("make clean"), "No")
         assert hook.decision()["behavior"] == "deny"
         subprocess.run([SOTD, "stop"], check=True)
 
@@ -173,12 +201,27 @@ def test_frozen_old_daemon_is_killed_and_replaced(machine, install):
     assert machine.daemon.wait() == -signal.SIGKILL
 
 
-def test_command_only_says_what_to_do_if_an_older_dashboard_is_the_host(machine, install):
-    terminal = machine.start_in_tmux(f"PYTHONPATH={shlex.quote(str(install(1)))} {QUOTED_COMMAND}")
+def test_command_asks_once_to_reopen_a_released_dashboard_and_migrates_nothing(machine, install, claude):
+    terminal = machine.start_in_tmux(f"PYTHONPATH={shlex.quote(str(install(LAST_RELEASE)))} {QUOTED_COMMAND}")
     until(lambda: machine.ask("ping"), terminal.text)
     dashboard = engine()
+    hook = claude.ask()
+    until(machine.answerable_requests)
+    assert claude.start(COMMAND, "list").result()[0] == 0
+
     assert f"close the dashboard with pid {dashboard.pid}" in run("list").stderr
+    listed = run("needs", "--json")
+    assert listed.stderr == ""
+    assert run("answer", json.loads(listed.stdout)["needs"][0]["id"], "1").returncode == 0
+    assert hook.decision()["behavior"] == "allow"
     assert engine() == dashboard
+    assert json.loads(Path(machine_name.machine_name_file_path(os.environ)).read_text())["format"] == 1
+
+
+def test_command_says_how_to_end_a_daemon_that_cannot_prove_its_pid(machine):
+    with machine.write("../state/sot/daemon.lock", f"5000001\n{get_current_comm_home().path}\ndaemon\n").open() as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert "run `kill 5000001` and then `sotd restart`" in run("list").stderr
 
 
 def test_dashboard_replaces_an_older_daemon_unless_it_is_read_only(machine, install):
@@ -223,21 +266,19 @@ def test_command_proceeds_despite_the_marker_of_a_killed_upgrade(machine):
 
 
 @pytest.mark.parametrize(
-    ("what", "version", "built", "is_older"),
+    ("version", "commit_time", "is_older"),
     [
-        ("daemon", "", "", True),
-        ("daemon", "0.2.0+gb", "99", True),
-        ("daemon", "0.2.0", "99", True),
-        ("daemon", "0.1.10+gb", "101", True),
-        ("daemon", "0.2.0+gb", "100", False),
-        ("daemon", "0.2.0+gb", "101", False),
-        ("daemon", "0.10.0+gb", "99", False),
-        ("daemon", "0.2.0+gb", "", False),
-        ("daemon", "something else", "1", False),
-        ("", "", "", False),
+        ("0.2.0+gb", "99", True),
+        ("0.2.0", "99", True),
+        ("0.1.10+gb", "101", True),
+        ("0.1.0", "", True),
+        ("0.2.0+gb", "100", False),
+        ("0.2.0+gb", "101", False),
+        ("0.10.0+gb", "99", False),
+        ("0.2.0+gb", "", False),
+        ("something else", "1", False),
+        ("", "", False),
     ],
 )
-def test_version_counts_as_older_only_if_it_is_known_to_be_older(monkeypatch, what, version, built, is_older):
-    monkeypatch.setattr(about, "get_package_version", lambda: "0.2.0+ga")
-    monkeypatch.setattr(about, "read_commit_time", lambda: "100")
-    assert versions.is_engine_older_than_client(DaemonLockHolder("1", "/", what, version, built)) is is_older
+def test_build_counts_as_older_only_if_it_is_known_to_be_older(version, commit_time, is_older):
+    assert about.Build(version, commit_time).is_older_than(about.Build("0.2.0+ga", "100")) is is_older

@@ -77,7 +77,7 @@ def _verbs() -> list[str]:
 
 def _check(loaded: list[str], weight: Weight) -> None:
     assert not [name for name in loaded if any((name + ".").startswith(heavy + ".") for heavy in weight.never)]
-    assert {name.split(".")[1] for name in loaded if name.startswith("sot_tui.")} - {"cli"} <= weight.reaches
+    assert {name.split(".")[1] for name in loaded if name.startswith("sot_tui.")} - {"cli", "startup"} <= weight.reaches
     if weight.standard_library_only:
         assert {name.partition(".")[0] for name in loaded} <= sys.stdlib_module_names | {"sot_tui"}
 

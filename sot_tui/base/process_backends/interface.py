@@ -57,7 +57,5 @@ if TYPE_CHECKING:
 
         def list_listening_ports(self, pid: int) -> list[int]: ...
 
-        def has_file_open(self, pid: int, path: str) -> bool: ...
-
         def find_lock_holders(self, files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
             """Map the path of each locked file to the pid that holds it."""

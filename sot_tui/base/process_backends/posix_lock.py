@@ -40,6 +40,12 @@ def release_lock(descriptor: int) -> None:
             os.close(descriptor)
 
 
+def adopt_lock(descriptor: int) -> None:
+    """Note a lock that this process took before an `exec`. Raises OSError."""
+    with _mutex:
+        _held[descriptor] = (os.getpid(), os.fstat(descriptor))
+
+
 def find_lock_holder_pid(path: str) -> int | None:
     """Return the pid that holds the exclusive lock on a file, or None. Takes no lock. Raises OSError."""
     with _mutex:

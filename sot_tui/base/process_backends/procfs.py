@@ -145,10 +145,6 @@ def _list_open_files(pid: int) -> set[str]:
     return names
 
 
-def has_file_open(pid: int, path: str) -> bool:
-    return bool(_find_descriptors_for_file(pid, path))
-
-
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:  # noqa: ARG001  (the kernel names every holder)
     from sot_tui.base.process_backends import lock_table  # noqa: PLC0415  (hooks rarely need it)
 
@@ -158,19 +154,6 @@ def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[
 
 
 # -- Questions that only Linux can answer ------------------------------------------------------------------------------
-
-
-def holds_exclusive_flock(pid: int, path: str) -> bool:
-    """Return whether a process holds an exclusive flock(2) lock on a file."""
-    from sot_tui.base.process_backends import lock_table  # noqa: PLC0415  (as above)
-
-    details = b"".join(
-        _read_proc_pid_file(pid, f"fdinfo/{descriptor}") for descriptor in _find_descriptors_for_file(pid, path)
-    )
-    return any(
-        entry.kind == "FLOCK" and entry.exclusive
-        for entry in lock_table.parse_proc_locks(details.replace(b"lock:", b""))
-    )
 
 
 def find_tcp_socket_owners(local: tuple[str, int], remote: tuple[str, int]) -> set[int]:
@@ -258,16 +241,6 @@ def read_session_niceness(pid: int) -> int:
 def write_session_niceness(pid: int, niceness: int) -> None:
     with open(f"{ROOT}/{pid}/autogroup", "wb", buffering=0) as file:
         file.write(b"%d" % niceness)
-
-
-def _find_descriptors_for_file(pid: int, path: str) -> list[str]:
-    wanted = os.lstat(path)
-    descriptors = []
-    for descriptor in os.listdir(f"{ROOT}/{pid}/fd"):
-        with suppress(OSError):
-            if os.path.samestat(wanted, os.stat(f"{ROOT}/{pid}/fd/{descriptor}")):
-                descriptors.append(descriptor)
-    return descriptors
 
 
 def _read_tcp_sockets(process: str) -> Iterator[list[str]]:

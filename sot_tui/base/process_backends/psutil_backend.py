@@ -97,10 +97,6 @@ def list_listening_ports(pid: int) -> list[int]:
     return [socket.laddr.port for socket in sockets if socket.status == psutil.CONN_LISTEN]
 
 
-def has_file_open(pid: int, path: str) -> bool:
-    return bool(_select_files_open_in_process(pid, {path: os.lstat(path)}))
-
-
 def find_lock_holders(files: Mapping[str, os.stat_result], candidates: Iterable[int]) -> dict[str, int]:
     """Map each path in `files` to the pid in `candidates` that has the file open.
 

@@ -2,7 +2,8 @@
 
 Only one engine runs per state directory. The daemon waits briefly for one that is shutting down, and never runs beside
 another. It notifies systemd when it is ready, alive and stopping; agent terminals do not inherit systemd's notification
-socket. On a signal, work in progress gets a limited time to finish, and the agents keep running.
+socket. On a signal, work in progress gets a limited time to finish, and the agents keep running. After an upgrade,
+it stops in the same way and becomes the new build (`build_switch.py`).
 """
 
 from __future__ import annotations
@@ -16,22 +17,23 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sot_tui.base import paths, preload
-from sot_tui.base.errors import SotError
+from sot_tui.base import about, paths, preload, start_lock
+from sot_tui.base.errors import SotError, describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.engine import event_log
 from sot_tui.engine.checks.base_trial import BaseTrials
-from sot_tui.engine.client import ReadEventLog
+from sot_tui.engine.client import EventTopic, ReadEventLog
 from sot_tui.engine.control_socket import listener
+from sot_tui.engine.daemon import build_switch, installed_build
 from sot_tui.engine.daemon.hand_over import is_daemon_needed_after_exit
 from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.daemon.restart import EXIT_TIMEOUT_SECS
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service import Engine
-from sot_tui.engine.service_supervisor import wait_for_any_event, wait_for_event, wait_for_next_poll
+from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event, wait_for_next_poll
 from sot_tui.engine.steady_loop import SteadyEventLoop
 from sot_tui.fleet.values.engine import EngineRole
-from sot_tui.wire import daemon_lock, versions
+from sot_tui.wire import daemon_lock
 
 if TYPE_CHECKING:
     from collections.abc import MutableMapping
@@ -47,6 +49,7 @@ IDLE_EXIT_SECS = 60.0
 LOCK_CHECK_SECS = 5.0
 """How often the daemon checks that it still holds the lock."""
 _TAKE_OVER_POLL_SECS = 0.002
+_SWITCH_WATCHDOG_SECS = 600.0
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
@@ -55,21 +58,46 @@ def main(home: CommHome, socket: str = "", *, while_rows: bool = False, replace:
 
     With `replace`, a running older daemon is stopped first, but only after this process has imported its modules.
     """
+    kept = build_switch.take_kept_locks(os.environ)
+    if kept:
+        installed_build.reap_inherited_children()
     preload.import_reachable_modules(__name__)
-    manager = SystemdNotifier(os.environ)
-    hosting = EngineWriteLock(home, os.environ, "", socket, process_kind="daemon")
-    if replace:
-        _replace_older_daemon(home, hosting)
-    error = _acquire_daemon_lock(home, hosting)
-    if not error:
+    environ_at_start = dict(os.environ)
+    manager = SystemdNotifier(os.environ, is_extended=kept is not None)
+    while True:
+        hosting = EngineWriteLock(home, os.environ, "", socket, process_kind="daemon", kept=kept and kept.daemon)
+        if kept:
+            start_lock.adopt(kept.start)
+        elif replace:
+            _replace_older_daemon(home, hosting)
+        ending = _run_with_lock(home, hosting, manager, while_rows=while_rows)
+        if not isinstance(ending, build_switch.KeptLocks):
+            break
+        kept = ending
         try:
-            with asyncio.Runner(loop_factory=SteadyEventLoop) as runner:
-                error = runner.run(_run_engine_until_signal(home, hosting, manager, while_rows=while_rows))
-        finally:
-            hosting.release()
-    if error:
-        print(f"sotd: {sanitize_line(error)}", file=sys.stderr)  # noqa: T201  (the error message for the user)
-    return 1 if error else 0
+            build_switch.exec_with_locks(kept, environ_at_start)
+        except OSError as error:
+            _report(f"the new build could not be started, so this one goes on: {describe_error(error)}")
+    if ending:
+        _report(ending)
+    return 1 if ending else 0
+
+
+def _report(message: str) -> None:
+    with suppress(OSError):  # the terminal that it was started in may be gone
+        print(f"sotd: {sanitize_line(message)}", file=sys.stderr, flush=True)  # noqa: T201  (for the user, or the log)
+
+
+def _run_with_lock(
+    home: CommHome, hosting: EngineWriteLock, manager: SystemdNotifier, *, while_rows: bool
+) -> str | build_switch.KeptLocks:
+    if error := _acquire_daemon_lock(home, hosting):
+        return error
+    try:
+        with asyncio.Runner(loop_factory=SteadyEventLoop) as runner:
+            return runner.run(_run_engine_until_stopped(home, hosting, manager, while_rows=while_rows))
+    finally:
+        hosting.release()
 
 
 def _replace_older_daemon(home: CommHome, hosting: EngineWriteLock) -> None:
@@ -82,7 +110,7 @@ def _replace_older_daemon(home: CommHome, hosting: EngineWriteLock) -> None:
     for signum in (signal.SIGTERM, signal.SIGKILL):
         if (
             old.process_kind != "daemon"
-            or not versions.is_engine_older_than_client(old)
+            or not old.build.is_older_than(about.get_running_build())
             or daemon_lock.find_current_lock_holder(home, os.environ) != old
         ):
             return
@@ -120,13 +148,13 @@ def _is_lock_held_by_parent_dashboard(home: CommHome) -> bool:
     return holder.process_kind == "dashboard" and holder.pid == str(os.getppid())
 
 
-async def _run_engine_until_signal(
+async def _run_engine_until_stopped(
     home: CommHome, hosting: EngineWriteLock, manager: SystemdNotifier, *, while_rows: bool
-) -> str:
-    """Run the engine until a signal arrives. Return the error, or "" after a clean stop.
+) -> str | build_switch.KeptLocks:
+    """Run the engine. Return the error, "" after a clean stop, or the locks for a new build that is to go on.
 
-    Two watchers can also stop it: one when the daemon lock is lost, and with `while_rows` one when nothing needs the
-    daemon any more. systemd is told that the daemon is ready only once the socket listens.
+    A signal stops it, and so do two watchers: one when the daemon lock is lost, and with `while_rows` one when nothing
+    needs the daemon any more. systemd is told that the daemon is ready only once the socket listens.
     """
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
@@ -136,27 +164,43 @@ async def _run_engine_until_signal(
     gc.enable()
     engine = Engine(home, dict(os.environ), hosting=hosting, window=False, reads_git=True)
     log = _DaemonLogWriter(home, engine)
+    kept = None
     async with engine:
         writing = asyncio.create_task(log.write_event_log_forever(), name="sotd-log")
         error = await _wait_until_listening(engine, stop)
         if not error and not stop.is_set():
-            message = f"sotd: serving {hosting.path} for the message folder {home.path}"
-            print(sanitize_line(message), file=sys.stderr, flush=True)  # noqa: T201  (the startup message for the user)
-            manager.send_status("READY=1")
-            watchers = [asyncio.create_task(_stop_when_lock_lost(hosting, stop), name="sotd-lock")]
-            if while_rows:
-                watchers.append(asyncio.create_task(stop_when_idle(engine, stop), name="sotd-rows"))
-            await manager.ping_watchdog(stop)
-            for task in watchers:
-                task.cancel()
-            # `ping_watchdog` has returned because `stop` was set. Of its causes, only a lost lock is an error.
+            _report(f"serving {hosting.path} for the message folder {home.path}")
+            manager.report_ready()
+            new_version = await _serve(engine, hosting, manager, stop, while_rows=while_rows)
             if not hosting.is_still_held():
                 error = (
                     f"{paths.daemon_lock_path(os.environ)} is gone or belongs to another daemon, so this daemon exits"
                 )
-        manager.send_status("STOPPING=1")
+            elif new_version:
+                engine.core.log_event(EventTopic.ENGINE, f"moving to {new_version}")
+                kept = build_switch.KeptLocks(hosting.detach(), start_lock.try_acquire(os.environ))
+        if kept:
+            manager.extend_watchdog()
+        else:
+            manager.send_status("STOPPING=1")
     await log.close(writing)
-    return error
+    return kept if kept and not stop.is_set() else error  # a signal may have come while the engine stopped
+
+
+async def _serve(
+    engine: Engine, hosting: EngineWriteLock, manager: SystemdNotifier, stop: asyncio.Event, *, while_rows: bool
+) -> str:
+    """Return "" once `stop` is set, or the version of a new build once it is time to move to it."""
+    switching = asyncio.create_task(build_switch.wait_for_moment_to_switch(engine), name="sotd-build")
+    pinging = asyncio.create_task(manager.ping_watchdog(stop), name="sotd-watchdog")
+    watchers = [asyncio.create_task(_stop_when_lock_lost(hosting, stop), name="sotd-lock")]
+    if while_rows:
+        watchers.append(asyncio.create_task(stop_when_idle(engine, stop), name="sotd-rows"))
+    try:
+        await asyncio.wait([switching, pinging], return_when=asyncio.FIRST_COMPLETED)
+        return "" if stop.is_set() else switching.result()
+    finally:
+        await cancel_and_wait(switching, pinging, *watchers)
 
 
 async def _stop_when_lock_lost(hosting: EngineWriteLock, stop: asyncio.Event) -> None:
@@ -207,8 +251,12 @@ async def _wait_until_listening(engine: Engine, stop: asyncio.Event) -> str:
 class SystemdNotifier:
     """Sends sd_notify(3) status messages to the service manager, if there is one."""
 
-    def __init__(self, environ: MutableMapping[str, str]) -> None:
-        """Read systemd's variables and remove them from the environment, so that agents do not inherit them."""
+    def __init__(self, environ: MutableMapping[str, str], *, is_extended: bool = False) -> None:
+        """Read systemd's variables and remove them from the environment, so that agents do not inherit them.
+
+        `is_extended` says that the previous build has called `extend_watchdog`.
+        """
+        self._is_extended = is_extended
         address = environ.pop("NOTIFY_SOCKET", "")
         period = environ.pop("WATCHDOG_USEC", "")
         pid = environ.pop("WATCHDOG_PID", "")
@@ -224,6 +272,17 @@ class SystemdNotifier:
         with suppress(OSError), sockets.socket(sockets.AF_UNIX, sockets.SOCK_DGRAM) as sock:
             sock.setblocking(False)
             sock.sendto(message.encode(), self._address)
+
+    def report_ready(self) -> None:
+        self.send_status("READY=1")
+        if self._period_s and self._is_extended:
+            self.send_status(f"WATCHDOG_USEC={round(self._period_s * 1e6)}")
+
+    def extend_watchdog(self) -> None:
+        """Allow for the time in which a new build starts and migrates the data, and nobody pings."""
+        self._is_extended = True
+        if self._period_s:
+            self.send_status(f"WATCHDOG_USEC={round(max(self._period_s, _SWITCH_WATCHDOG_SECS) * 1e6)}")
 
     async def ping_watchdog(self, stop: asyncio.Event) -> None:
         """Send a watchdog ping twice per watchdog period until `stop` is set."""

@@ -68,12 +68,17 @@ class EngineWriteLock:
         socket: str = "",
         *,
         process_kind: str = "dashboard",
+        kept: daemon_lock.HeldDaemonLock | None = None,
     ) -> None:
-        """`process_kind` is "dashboard" or "daemon". Other processes see it when they find the lock held."""
+        """`process_kind` is "dashboard" or "daemon". Other processes see it when they find the lock held.
+
+        `kept` is a lock that this process holds already, from `detach`.
+        """
         self._home = home
         self._environ = environ
         self._read_only_reason = read_only_reason
         self._held: daemon_lock.HeldDaemonLock | None = None
+        self._kept = kept
         self.path = socket or endpoints.socket_path_for_label(home, environ, get_daemon_label(environ))
         """The path of the hosting engine's control socket."""
         self._process_kind = process_kind
@@ -96,7 +101,8 @@ class EngineWriteLock:
             return EngineRoleDecided(EngineRole.READ_ONLY, self._read_only_reason)
         if self._held is not None:
             return EngineRoleDecided(EngineRole.HOST)
-        lock = daemon_lock.try_acquire_daemon_lock(self._home, self._environ, self._process_kind)
+        lock = daemon_lock.try_acquire_daemon_lock(self._home, self._environ, self._process_kind, self._kept)
+        self._kept = None
         if isinstance(lock, daemon_lock.DaemonLockUnavailable):
             prefix = "" if self._process_kind == "daemon" else "this dashboard is read-only: "
             return EngineRoleDecided(EngineRole.READ_ONLY, f"{prefix}{lock.reason}")
@@ -146,6 +152,13 @@ class EngineWriteLock:
         if self._held is not None:
             daemon_lock.release_daemon_lock(self._home, self._held)
             self._held = None
+
+    def detach(self) -> daemon_lock.HeldDaemonLock:
+        """Hand the held lock to the caller, so that `release` leaves it held."""
+        held, self._held = self._held, None
+        if held is None:
+            raise RuntimeError("the daemon lock is not held")
+        return held
 
     def _describe_lock_holder(self, holder: daemon_lock.DaemonLockHolder) -> str:
         """Return why this engine cannot host: who holds the lock, and what the user can do about it.

@@ -11,10 +11,11 @@ import asyncio
 import json
 import os
 import sys
+import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
-from sot_tui.base import about, preload, runner
+from sot_tui.base import about, preload, processes, runner
 from sot_tui.engine.executors import SingleThreadExecutor
 from sot_tui.engine.service_supervisor import wait_for_next_poll
 from sot_tui.setup.libraries import describe_library_conflict
@@ -86,6 +87,17 @@ def exec_installed_build(environ: Mapping[str, str]) -> NoReturn:
     os.execve(command[0], command, environ)  # noqa: S606  (our own program)
 
 
+def reap_inherited_children() -> None:
+    """Wait for the children that the previous build has left, or they would end as zombies. Call it before any fork."""
+
+    def reap(pid: int) -> None:
+        with suppress(ChildProcessError):
+            os.waitpid(pid, 0)
+
+    for pid in processes.list_children(os.getpid()):
+        threading.Thread(target=reap, args=(pid,), name="sot-reaper", daemon=True).start()
+
+
 def _replaces(installed: about.Build, running: about.Build) -> bool:
     """Return whether a process should move to a build that was just installed. If neither is older, it should."""
     if installed == running:
@@ -107,7 +119,7 @@ def _read_modification_time(path: str) -> int | None:
 
 def _probe_installed_build() -> about.Build | None:
     """Load the installed code in a child process, and return its build; None if it is missing or does not load."""
-    if not os.access(get_restart_command()[0], os.X_OK):
+    if not runner.run_and_capture_stdout([get_restart_command()[0], "--version"], _PROBE_TIMEOUT_SECS):
         return None
     output = runner.run_and_capture_stdout([sys.executable, "-P", "-m", __name__], _PROBE_TIMEOUT_SECS)
     try:

@@ -150,36 +150,36 @@ def restart_daemon(home: CommHome, environ: Mapping[str, str]) -> str:
 
 
 def upgrade_daemon(home: CommHome, environ: Mapping[str, str]) -> str | None:
-    """Replace a daemon of an older version, unless an agent rather than the user started this process.
+    """Replace an older daemon that does not move to this build by itself, if the user has started this process.
 
-    Return a message for the user, or None if no upgrade was attempted.
+    Return a message for the user, or None if there is nothing to say.
     """
-    if not versions.is_engine_outdated_or_upgrading(home, environ) or user_check.explain_why_caller_is_not_user(
-        home, environ, os.getpid()
-    ):
+    is_under_way = os.path.exists(paths.upgrade_marker_path(environ))
+    if not (is_under_way or versions.is_left_behind(daemon_lock.find_current_lock_holder(home, environ))):
+        return None
+    if user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
         return None
     try:
         with _hold_upgrade_lock(home, environ):
             old = daemon_lock.find_current_lock_holder(home, environ)
-            is_ours = versions.is_engine_older_than_client(old) and os.path.realpath(old.home) == os.path.realpath(
-                home.path
-            )
-            # The daemon's own children, such as `on_done` commands, are not the user.
-            if (
-                not is_ours
-                or int(old.pid) in processes.iter_ancestors(os.getpid())
-                or _get_socket_listener_pid(home, environ) != int(old.pid)
-            ):
+            if not _may_replace(home, environ, old):
                 return None
-            new = old if old.process_kind == "dashboard" else _replace_daemon(home, environ, old)
+            new = _replace_daemon(home, environ, old)
     except (SotError, OSError) as error:
-        return (
-            "The background service was not upgraded: "
-            f"{error.message if isinstance(error, SotError) else describe_error(error)}"
-        )
-    if not versions.is_engine_older_than_client(new):
-        return f"Upgraded the background service to {about.get_package_version()}. Your agents keep running"
-    return f"An older version is still running: {versions.format_upgrade_advice(home, environ)}"
+        reason = error.message if isinstance(error, SotError) else describe_error(error)
+        return f"The background service was not upgraded: {reason}"
+    if versions.is_left_behind(new):  # an open dashboard was quicker to take the lock
+        return None
+    return f"Upgraded the background service to {about.get_package_version()}. Your agents keep running"
+
+
+def _may_replace(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> bool:
+    if old.process_kind != "daemon" or not versions.is_left_behind(old):
+        return False
+    if int(old.pid) in processes.iter_ancestors(os.getpid()):  # its children, such as `on_done`, are not the user
+        return False
+    serves_this_home = os.path.realpath(old.home) == os.path.realpath(home.path)
+    return serves_this_home and _get_socket_listener_pid(home, environ) == int(old.pid)
 
 
 def _replace_daemon(home: CommHome, environ: Mapping[str, str], old: DaemonLockHolder) -> DaemonLockHolder:

@@ -12,14 +12,13 @@ from types import MappingProxyType
 
 from sot_tui.agents.sessions import handle_links
 from sot_tui.agents.sessions.discovery import SessionScanner
-from sot_tui.base import paths
+from sot_tui.base import json_values, paths
 from sot_tui.base.config import Config, load_config
 from sot_tui.base.errors import SotError, UnreadableError, describe_error
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import inbox, lock_inspection, names
 from sot_tui.comm.lock_files import LockFileState
 from sot_tui.fleet import from_registry, mail_notice_failures, session_matching, snoozes, unopened_mail
-from sot_tui.fleet.reading.terminal_lists import decode_terminal_from_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.reviews import read_reviews
 from sot_tui.fleet.values.engine import ServiceFailure
@@ -303,13 +302,13 @@ def fetch_terminals_from_daemon(
     caller = wire.build_client_identity(environ, host, "", home.path)
     # A daemon that does not know `tui.rows` still answers the protocol's own op, with fewer fields.
     for op, key, parse_row in (
-        ("tui.rows", "rows", decode_terminal_from_list),
+        ("tui.rows", "rows", _parse_terminal),
         ("workspace.list", "workspaces", _parse_legacy_terminal),
     ):
         answer = wire.send_request(home.clock, endpoint, caller, op, {}, ROWS_TIMEOUT_SECS)
         if isinstance(answer, wire.NoResponse):
             break
-        with suppress(LookupError, TypeError, AttributeError):
+        with suppress(LookupError, TypeError, ValueError, AttributeError):
             return tuple(map(parse_row, answer.payload[key]))
     return None
 
@@ -320,6 +319,11 @@ def _has_local_terminals(environ: Mapping[str, str], fleet: Fleet) -> bool:
         agent.workspace_id for agent in fleet.registry_entries.values() if names.is_file_safe_handle(agent.workspace_id)
     )
     return any(os.path.exists(paths.capsule_socket_path(paths.row_folder(environ, row))) for row in row_ids)
+
+
+def _parse_terminal(payload: Any) -> RowSnapshot:
+    row: RowSnapshot = json_values.decode_value(RowSnapshot, payload, lenient=True)
+    return row
 
 
 def _parse_legacy_terminal(payload: Any) -> RowSnapshot:

@@ -8,6 +8,7 @@ from sot_tui.base import about, machine_name, paths
 from sot_tui.base.clock import format_age
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.text import sanitize_line
 from sot_tui.comm import mounts
 from sot_tui.setup import probes, services
 from sot_tui.setup.doctor.finding import DoctorFinding, FindingLevel, fault, name_process, ok, quote_for_shell, warn
@@ -52,9 +53,8 @@ def check_daemon(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         fact = "you are away, but no background service runs, so no request reaches your phone with buttons"
         findings.append(warn("away", fact, "sotd run"))
     if not ping_error:
-        findings += assess_daemon_version(
-            versions.query_engine_version(home, os.environ, host, local.endpoint), about.get_package_version()
-        )
+        running = daemon_lock.find_current_lock_holder(home, os.environ).version
+        findings += assess_daemon_version(sanitize_line(running), about.get_package_version())
     if not os.environ.get("SOT_SELF_HOST"):
         findings += report_machine_was_renamed(
             host, machine_name.short_host_name(home.procs).lower(), machine_name.machine_name_file_path(os.environ)

@@ -14,7 +14,7 @@ from sot_tui.agents import catalog
 from sot_tui.base import config, options, paths, processes
 from sot_tui.engine.daemon import moving, restart
 from sot_tui.setup import libraries
-from sot_tui.wire import bridge, topology, versions
+from sot_tui.wire import bridge, daemon_lock, topology
 
 pytestmark = pytest.mark.guard
 
@@ -79,7 +79,7 @@ def test_daemon_is_not_replaced_if_it_is_current_or_a_hook_or_agent_calls(
     write(paths.daemon_lock_path(os.environ), "5\n/comm\ndaemon\n0.0.0\n")
     monkeypatch.setenv("SOT_WORKSPACE_ID", row)
     monkeypatch.setattr(f"{cli.subcommand_module_name(verb)}.main", lambda _: 0)
-    monkeypatch.setattr(versions, "is_engine_outdated_or_upgrading", lambda *_: is_outdated)
+    monkeypatch.setattr(daemon_lock, "is_daemon_lock_held_by_process", lambda *_: is_outdated)
     monkeypatch.setattr(restart, "upgrade_daemon", upgrade := mock.Mock(return_value=None))
     assert cli.main([verb]) == 0
     assert upgrade.called == is_replaced

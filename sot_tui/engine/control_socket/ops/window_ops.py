@@ -43,7 +43,6 @@ from sot_tui.engine.service_supervisor import wait_for_event
 from sot_tui.fleet import as_json
 from sot_tui.fleet.needs import list_items_needing_user
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.reading.terminal_lists import encode_terminal_as_list
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values.fleet import Fleet
@@ -92,9 +91,9 @@ async def get_current_fleet(context: OpContext, request: OpRequest) -> OpReply:
 
 
 async def get_terminals(context: OpContext, _request: OpRequest) -> OpReply:
-    """Return the terminals, for read-only dashboards and the commands of other releases."""
+    """Return the terminals, for read-only dashboards and for commands."""
     rows = context.client.fleet.rows.values()
-    return OpReply({"rows": [encode_terminal_as_list(row) for row in rows]})
+    return OpReply({"rows": [json_values.encode_value(row) for row in rows]})
 
 
 async def get_agent_requests_awaiting_user(context: OpContext, request: OpRequest) -> OpReply:

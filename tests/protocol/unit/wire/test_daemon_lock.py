@@ -17,7 +17,7 @@ from sot_tui.wire import daemon_lock
 from sot_tui.wire.daemon_lock import DaemonLockHolder, DaemonLockUnavailable, HeldDaemonLock
 from tests.support.fake_system import FRESH_MOUNT, MountedDisk
 
-BUILD = (about.get_package_version(), about.read_commit_time())
+BUILD = (*about.get_running_build(), about.INSTALLATION)
 
 _HOLDER = (
     "import os, sys; from sot_tui.wire import daemon_lock; from sot_tui.comm.home import get_current_comm_home; "
@@ -134,7 +134,7 @@ def test_nothing_remains_of_an_earlier_holders_longer_record(home: CommHome) -> 
     path.write_text("7\n/a/much/longer/home/than/this/one\n" + "daemon\n" * 99)
     held = daemon_lock.try_acquire_daemon_lock(home, os.environ)
     assert isinstance(held, HeldDaemonLock)
-    assert path.read_text() == f"{os.getpid()}\n{home.path}\ndashboard\n{BUILD[0]}\n{BUILD[1]}\n"
+    assert path.read_text() == f"{os.getpid()}\n{home.path}\ndashboard\n{BUILD[0]}\n{BUILD[1]}\n{BUILD[2]}\n"
     daemon_lock.release_daemon_lock(home, held)
 
 
@@ -177,6 +177,14 @@ def test_engine_keeps_a_daemon_lock_whose_file_cannot_be_checked(home, monkeypat
         assert daemon_lock.is_daemon_lock_still_valid(home, os.environ, held)
     finally:
         daemon_lock.release_daemon_lock(home, held)
+
+
+def test_kept_lock_is_taken_over_with_a_fresh_record(home):
+    kept = daemon_lock.try_acquire_daemon_lock(home, os.environ, "dashboard")
+    held = daemon_lock.try_acquire_daemon_lock(home, os.environ, "daemon", kept)
+    assert held.descriptor == kept.descriptor
+    assert daemon_lock.find_current_lock_holder(home, os.environ).process_kind == "daemon"
+    daemon_lock.release_daemon_lock(home, held)
 
 
 @pytest.mark.guard

@@ -8,11 +8,9 @@ from sot_tui.base.git.check import WorkCheck
 from sot_tui.base.json_values import JsonDecodingError, decode_value, encode_command, encode_value
 from sot_tui.engine.client import CommandOutcome, GetResumeCommand, ResumeCommandLine
 from sot_tui.fleet.reading.fleet_deltas import apply_fleet_delta, compute_fleet_delta
-from sot_tui.fleet.reading.terminal_lists import decode_terminal_from_list, encode_terminal_as_list
 from sot_tui.fleet.values.attention import Absence
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.fleet.values.terminals import RowSnapshot
 
 
 @pytest.mark.parametrize(
@@ -52,10 +50,3 @@ def test_delta_and_its_patches_have_the_released_form():
     delta = compute_fleet_delta(before, after, by_field=True)
     assert delta == {"stance": "viewer", "checks": {"patch": {"a": {"finished_at": 0.0}}}}
     assert apply_fleet_delta(before, delta) == after
-
-
-def test_terminal_as_a_list_has_zero_for_each_absent_time():
-    row = RowSnapshot("r", "r", "r", "/r", "claude", "ready")
-    sent = json.loads(json.dumps(encode_terminal_as_list(row)))
-    assert [sent[row._fields.index(name)] for name in ("since", "interrupted_at", "started_at")] == [0.0] * 3
-    assert decode_terminal_from_list(sent) == row

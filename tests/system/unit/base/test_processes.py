@@ -75,7 +75,6 @@ def test_running_process_is_described_exactly(start, monkeypatch):
     assert processes.read_controlling_terminal(pid) == processes.find_terminal_of_stdin(pid) == process.terminal
     assert processes.list_children(pid) == [process.child]
     assert processes.list_listening_ports(pid) == [process.port]
-    assert (processes.has_file_open(pid, lock), processes.has_file_open(process.child, lock)) == (True, False)
     assert processes.find_lock_holders({lock: os.stat(lock), __file__: os.stat(__file__)}, [pid]) == {lock: pid}
     assert not processes.is_owned_by_other_os_user(pid)
     monkeypatch.setattr(processes, "list_all_pids", lambda: [os.getpid(), pid, process.child])  # others may be hidden

@@ -29,7 +29,7 @@ class Machine:
 
     def __init__(self, folder, monkeypatch):
         self.home = CommHome(str(folder), clock=JumpingClock())
-        self.holder = DaemonLockHolder(str(OLD), str(folder), "daemon")
+        self.holder = DaemonLockHolder(str(OLD), str(folder), "daemon", "0.1.0")
         self.listener = OLD
         self.actions = []
         self.ancestors = []
@@ -137,7 +137,8 @@ SERVICE = {"variables": {"SYSTEMD_EXEC_PID": str(OLD)}}
         (UPGRADE, {"home": "/"}, "", ""),
         (UPGRADE, {"ancestors": [OLD]}, "", ""),
         (UPGRADE, {"listener": NEW}, "", ""),
-        (UPGRADE, {"process_kind": "dashboard"}, "An older version is still running", ""),
+        (UPGRADE, {"process_kind": "dashboard"}, "", ""),
+        (UPGRADE, {"installation": about.INSTALLATION}, "", ""),
         (UPGRADE, {"pid": "1", "listener": 1}, "not upgraded: it is this container's main process", ""),
         (UPGRADE, {"lineage": [("python",), ("tini", "--", "/bin/sotd")]}, "container's main process", ""),
         (UPGRADE, {"obeys": False}, "not upgraded: the new background service did not start", "start undo"),

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sot_tui.base import machine_name, paths, processes
+from sot_tui.base import about, machine_name, paths, processes
 from sot_tui.caller import user_check
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.client import DeleteDraft, SendPrompt
@@ -58,14 +58,14 @@ def stand_in_lock(role, **fields):
 def test_upgrade_does_not_kill_a_holder_that_is_a_dashboard_newer_or_gone(home, monkeypatch, holders, signals):
     sent = []
     upcoming = iter(holders)
-    monkeypatch.setattr(versions.about, "read_commit_time", lambda: "2")
+    monkeypatch.setattr(about, "read_commit_time", lambda: "2")
     monkeypatch.setattr(daemon_lock, "find_current_lock_holder", lambda *_: next(upcoming))
     monkeypatch.setattr(
         foreground, "os", SimpleNamespace(environ=os.environ, kill=lambda _, number: sent.append(number))
     )
     foreground._replace_older_daemon(home, stand_in_lock(EngineRole.HOST))
     assert sent == signals
-    assert not versions.is_engine_older_than_client(OLD._replace(process_kind="something else"))
+    assert not versions.is_left_behind(OLD._replace(process_kind="something else"))
 
 
 def test_daemon_refuses_to_start_if_another_listens_on_its_socket(home):

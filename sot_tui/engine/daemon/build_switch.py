@@ -1,0 +1,94 @@
+"""Moves the running daemon to a newly installed build: when that happens, and what the new build inherits.
+
+The daemon stops its engine as on SIGTERM and calls `exec`, so that a supervisor or a container sees one process
+throughout. Its locks stay open across the call. No dashboard can take over meanwhile, and commands wait for it.
+"""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, NamedTuple
+
+from sot_tui.base.git.check import CheckState
+from sot_tui.base.process_backends import posix_lock
+from sot_tui.engine.checks.base_trial import BaseTrials
+from sot_tui.engine.daemon import installed_build
+from sot_tui.fleet.merges import MergeState
+from sot_tui.fleet.status.reviews import RUNNING
+from sot_tui.wire.daemon_lock import HeldDaemonLock
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, MutableMapping
+
+    from sot_tui.engine.service import Engine
+
+CHECK_WAIT_SECS = 600.0
+"""How long checks and reviews may delay the switch. On a busy night one always runs, and they can be repeated."""
+_LOCKS_VARIABLE = "SOT_TUI_KEPT_LOCKS"
+"""The daemon's pid and three descriptors, -1 for a missing one. Builds pass it to each other, so its form is fixed."""
+
+
+class KeptLocks(NamedTuple):
+    """The locks that a daemon holds from the end of one build to the start of the next."""
+
+    daemon: HeldDaemonLock
+    start: int | None
+    """The descriptor of the start lock (`base/start_lock.py`)."""
+
+    def list_descriptors(self) -> list[int | None]:
+        return [self.daemon.descriptor, self.daemon.proof, self.start]
+
+    def set_inheritable(self, *, inheritable: bool) -> None:
+        for descriptor in self.list_descriptors():
+            if descriptor is not None:
+                os.set_inheritable(descriptor, inheritable)
+
+
+async def wait_for_moment_to_switch(engine: Engine) -> str:
+    """Return the version of a newly installed build, once stopping the engine would cut no work short."""
+    clock = engine.core.home.clock
+    deadline: float | None = None
+
+    def can_restart() -> bool:
+        nonlocal deadline
+        deadline = deadline or clock.monotonic() + CHECK_WAIT_SECS
+        if any(merge.state is MergeState.RUNNING for merge in engine.fleet.merges.values()):
+            return False
+        return not _is_checking_or_reviewing(engine) or clock.monotonic() >= deadline
+
+    return await installed_build.wait_for_new_build(can_restart)
+
+
+def _is_checking_or_reviewing(engine: Engine) -> bool:
+    return (
+        engine.core.get(BaseTrials).is_running
+        or any(check.state is CheckState.CHECKING for check in engine.fleet.checks.values())
+        or any(review.state == RUNNING for review in engine.fleet.reviews.values())
+    )
+
+
+def exec_with_locks(locks: KeptLocks, environ: Mapping[str, str]) -> None:
+    """Become the installed build. Raises OSError if it cannot be started, and the locks are then still held."""
+    numbers = [os.getpid(), *(-1 if descriptor is None else descriptor for descriptor in locks.list_descriptors())]
+    locks.set_inheritable(inheritable=True)
+    try:
+        installed_build.exec_installed_build({**environ, _LOCKS_VARIABLE: " ".join(map(str, numbers))})
+    finally:
+        locks.set_inheritable(inheritable=False)
+
+
+def take_kept_locks(environ: MutableMapping[str, str]) -> KeptLocks | None:
+    """Return the locks that the previous build has left to this process; None after an ordinary start."""
+    numbers = environ.pop(_LOCKS_VARIABLE, "").split()
+    # A daemon that replaces another one copies its environment, so the variable may be that one's.
+    if numbers[:1] != [str(os.getpid())]:
+        return None
+    try:
+        descriptor, proof, start = map(int, numbers[1:])
+        locks = KeptLocks(HeldDaemonLock(descriptor, proof if proof >= 0 else None), start if start >= 0 else None)
+        locks.set_inheritable(inheritable=False)
+        if proof >= 0:
+            posix_lock.adopt_lock(proof)
+    except ValueError, OSError:
+        return None
+    return locks

@@ -1,0 +1,84 @@
+"""When a running process may move to what its installation holds."""
+
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from sot_tui.base import about
+from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.engine.daemon import build_switch, installed_build
+from sot_tui.fleet.merges import MergeQueueEntry, MergeState
+from sot_tui.fleet.values.fleet import Fleet
+from tests.support.fake_system import JumpingClock
+
+RUNNING = about.Build("1.0.0+ga", "100")
+NEWER = about.Build("1.0.0+gb", "101")
+POLLS = 40
+
+
+class NothingFoundError(Exception):
+    pass
+
+
+async def watch(monkeypatch, probe_results, running=RUNNING):
+    """Install something and poll for a while. Return the version to move to, and the number of probes."""
+    clock = JumpingClock()
+    probes = []
+
+    async def wait_for_next_poll(secs):
+        if len(clock.slept) == POLLS:
+            raise NothingFoundError
+        clock.sleep(secs)
+
+    def probe():
+        probes.append(probe_results[min(len(probes), len(probe_results) - 1)])
+        return probes[-1]
+
+    loop = SimpleNamespace(time=clock.monotonic)
+    monkeypatch.setattr(installed_build, "asyncio", SimpleNamespace(get_running_loop=lambda: loop))
+    monkeypatch.setattr(installed_build, "wait_for_next_poll", wait_for_next_poll)
+    monkeypatch.setattr(installed_build, "_probe_installed_build", probe)
+    monkeypatch.setattr(installed_build, "_read_stamp", lambda: installed_build._Stamp("", (bool(clock.slept),)))
+    monkeypatch.setattr(about, "get_running_build", lambda: running)
+    try:
+        return await installed_build.wait_for_new_build(), len(probes)
+    except NothingFoundError:
+        return None, len(probes)
+
+
+@pytest.mark.parametrize(
+    ("probe_results", "version", "probes"),
+    [
+        pytest.param([NEWER], NEWER.version, 1, id="upgrade"),
+        pytest.param([None, None, NEWER], NEWER.version, 3, id="libraries come later"),
+        pytest.param([about.Build("1.0.0+gb", "100")], "1.0.0+gb", 1, id="same commit time"),
+        pytest.param([RUNNING], None, 1, id="reinstall"),
+        pytest.param([about.Build("1.0.0+gb", "99")], None, 1, id="downgrade"),
+        pytest.param([None], None, 5, id="broken or uninstalled"),
+    ],
+)
+async def test_process_moves_only_to_a_new_build_that_starts(monkeypatch, probe_results, version, probes):
+    assert await watch(monkeypatch, probe_results) == (version, probes)
+
+
+async def test_process_moves_after_any_install_if_builds_were_made_without_git(monkeypatch):
+    build = about.Build("1.0.0", "")
+    assert await watch(monkeypatch, [build], running=build) == ("1.0.0", 1)
+
+
+async def test_daemon_waits_for_any_landing_but_only_for_a_while_for_checks(monkeypatch):
+    clock = JumpingClock()
+    core = SimpleNamespace(home=SimpleNamespace(clock=clock), get=lambda _: SimpleNamespace(is_running=False))
+    engine = SimpleNamespace(core=core, fleet=Fleet())
+    monkeypatch.setattr(installed_build, "wait_for_new_build", lambda can_restart: asyncio.sleep(0, can_restart))
+    can_restart = await build_switch.wait_for_moment_to_switch(engine)
+    assert can_restart()
+
+    engine.fleet = Fleet(checks={"a": WorkCheck(state=CheckState.CHECKING)})
+    assert not can_restart()
+    clock.sleep(build_switch.CHECK_WAIT_SECS)
+    assert can_restart()
+
+    engine.fleet = Fleet(merges={"m": MergeQueueEntry("m", "a", "a", "topic", "main", state=MergeState.RUNNING)})
+    assert not can_restart()
