@@ -21,7 +21,7 @@ class Build(NamedTuple):
     """One build of this program."""
 
     version: str
-    commit_time: str
+    commit_time: str = ""
     """In epoch seconds, or "" if it is unknown."""
 
     def is_older_than(self, other: Build) -> bool:

@@ -218,6 +218,19 @@ def test_command_asks_once_to_reopen_a_released_dashboard_and_migrates_nothing(m
     assert json.loads(Path(machine_name.machine_name_file_path(os.environ)).read_text())["format"] == 1
 
 
+def test_window_of_the_last_release_is_told_to_reopen_and_never_takes_over(machine, install):
+    machine.start()
+    terminal = machine.start_in_tmux(f"PYTHONPATH={shlex.quote(str(install(LAST_RELEASE)))} {QUOTED_COMMAND}")
+
+    def shows(text):
+        return text in " ".join(terminal.text().split())
+
+    until(lambda: shows("close this dashboard (q)"), terminal.text)
+    subprocess.run([SOTD, "stop"], check=True)
+    until(lambda: shows("a newer sot-tui wrote it"), terminal.text)
+    assert not engine().pid
+
+
 def test_command_says_how_to_end_a_daemon_that_cannot_prove_its_pid(machine):
     with machine.write("../state/sot/daemon.lock", f"5000001\n{get_current_comm_home().path}\ndaemon\n").open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

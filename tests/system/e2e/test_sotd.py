@@ -17,7 +17,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from sot_tui.comm.home import CommHome
 from sot_tui.engine.daemon import foreground
+from sot_tui.wire import daemon_lock
 from sot_tui.wire.client import NOT_LISTENING
 from tests.support.control_client import hello, request
 from tests.support.forking import preloaded
@@ -164,10 +166,12 @@ def test_stop_says_how_to_close_a_dashboard_that_runs_the_services(daemons: Daem
         window.bind(str(daemons.socket))
         window.listen(5)
         daemons.log.parent.mkdir(mode=0o700, exist_ok=True)
-        with daemons.log.with_name("daemon.lock").open("w") as held:
-            fcntl.flock(held, fcntl.LOCK_EX)
-            print(os.getpid(), daemons.box.comm, "dashboard", sep="\n", file=held, flush=True)
+        home = CommHome(str(daemons.box.comm))
+        held = daemon_lock.try_acquire_daemon_lock(home, {"XDG_STATE_HOME": str(daemons.log.parents[1])}, "dashboard")
+        try:
             found = sotd(daemons.box, "stop")
+        finally:
+            daemon_lock.release_daemon_lock(home, held)
     assert found == (
         1,
         "",

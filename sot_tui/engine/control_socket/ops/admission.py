@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
+from sot_tui.base import about
 from sot_tui.comm import frames
 from sot_tui.wire import versions
 from sot_tui.wire.client import PROTOCOL, DaemonFrame, format_payload_for_error
@@ -48,8 +49,6 @@ class ClientHello:
     last_seen_revision: int = 0
     comm_home: str = ""
     """The comm home of a sot-tui client; empty if the client does not send one."""
-    lenient: bool = False
-    """Whether a dashboard skips the fields that it does not know."""
     remote: bool = False
     """Whether the client is on the machine `host`, and the connected process only relays for it."""
 
@@ -84,7 +83,7 @@ class HandshakeValidator:
             or _reject_if_host_or_user_missing(hello)
             or self._check_comm_home(hello)
             or self._check_release(hello)
-            or _check_dashboard_version(hello)
+            or self._check_dashboard_release(hello)
             or hello
         )
 
@@ -134,12 +133,12 @@ class HandshakeValidator:
             (("comm_home", self._comm_home),),
         )
 
-
-def _check_dashboard_version(hello: ClientHello) -> HandshakeRejection | None:
-    """Reject a dashboard that is too old to decode this daemon's data, so that it shows an error and does not crash."""
-    if hello.lenient or hello.client_id != "sot-tui" or not hello.name.startswith("dashboard-"):
+    def _check_dashboard_release(self, hello: ClientHello) -> HandshakeRejection | None:
+        """Reject a dashboard that was open during an upgrade. If it cannot restart itself, it shows this message."""
+        is_dashboard = hello.client_id == "sot-tui" and hello.name.startswith("dashboard-")
+        if is_dashboard and about.Build(hello.app_version).is_older_than(about.Build(self._version)):
+            return HandshakeRejection("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")
         return None
-    return HandshakeRejection("outdated_window", f"sot-tui was upgraded: {versions.REOPEN}")
 
 
 def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
@@ -167,7 +166,6 @@ def parse_hello(frame: DaemonFrame) -> ClientHello | HandshakeRejection:
             session_id=_parse_string_field(payload, "session_id"),
             last_seen_revision=_parse_integer_field(payload, "last_seen_revision"),
             comm_home=_parse_string_field(payload, "comm_home"),
-            lenient=payload.get("lenient") is True,
             remote=payload.get("remote") is True,
         )
     except _InvalidHelloField as error:

@@ -28,8 +28,8 @@ def test_hello_tells_a_dashboard_that_is_too_old_to_reopen():
         frame = wire.decode_frame(hello(client_id="sot-tui", name="dashboard-1", **fields))
         return HandshakeValidator("9.9", "atlas", "/comm").validate(frame)
 
-    assert isinstance(validate(lenient=True), ClientHello)
-    assert validate().code == "outdated_window"
+    assert isinstance(validate(app_version="9.9"), ClientHello)
+    assert validate(app_version="9.8").code == "outdated_window"
 
 
 def test_socket_path_that_cannot_be_inspected_is_refused(home):
