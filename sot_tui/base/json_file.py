@@ -31,11 +31,11 @@ class NewerFormatError(OSError):
     """A file is in a format that this version does not know."""
 
 
-def require_supported_format(fields: Mapping[str, object]) -> None:
+def require_supported_format(fields: Mapping[str, object], latest: int = FORMAT) -> None:
     """Raise NewerFormatError if a file's `fields` have a format number that this version of sot-tui cannot read."""
     number = fields.get(KEY, 1)
     # `isinstance` would accept `true`.
-    if type(number) is not int or not 1 <= number <= FORMAT:
+    if type(number) is not int or not 1 <= number <= latest:
         raise NewerFormatError(errno.ENOTSUP, f"a newer sot-tui wrote it (format {number!a:.20}); upgrade this one")
 
 

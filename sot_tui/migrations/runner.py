@@ -106,9 +106,19 @@ class StoredData(NamedTuple):
             ) from error
 
 
-def run_steps[T](data: StoredData, steps: Mapping[int, Callable[[BackedUpFiles, T], None]], context: T) -> None:
-    """Run the steps that are left, each with `context`. Call it inside `data.hold_lock()`, which reports failures."""
+def run_steps[T](
+    data: StoredData,
+    steps: Mapping[int, Callable[[BackedUpFiles, T], None]],
+    context: T,
+    repeat_from: int | None = None,
+) -> None:
+    """Run the steps that are left, each with `context`. Call it inside `data.hold_lock()`, which reports failures.
+
+    The steps from the number `repeat_from` on run even if they have run before.
+    """
     progress = data.read_progress()
+    if repeat_from is not None:
+        progress = progress._replace(done=min(progress.done, repeat_from - 1))
     if progress.done == data.latest:
         return
     migration = _Migration(data, progress)

@@ -18,6 +18,7 @@ from enum import Enum
 
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import UnreadableError
+from sot_tui.base.git.repository_format import require_known_format
 from sot_tui.base.json_values import decode_stored, encode_value
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 
@@ -40,7 +41,7 @@ class Outcome(Enum):
     REMOVED = "removed"
     """Its work was discarded or taken out of the target again, or it never had any."""
     UNKNOWN = "unknown"
-    """It ended under an earlier release, and what told its outcome has been deleted since."""
+    """A migration has added it, and what told its outcome had been deleted by then."""
 
 
 class TaskRecord(NamedTuple):
@@ -179,6 +180,7 @@ _cache: dict[str, tuple[object, TaskRecords]] = {}
 
 def read_task_records(common: str) -> TaskRecords:
     """Return a repository's records. Raises UnreadableError, but not for damaged lines."""
+    require_known_format(common)
     disk = Disk()
     path = get_records_path(common)
     fingerprint = disk.fingerprint(path)
@@ -196,7 +198,7 @@ def read_task_records(common: str) -> TaskRecords:
 
 
 class RecordEditor:
-    """Changes a repository's records. Get one from `edit_task_records`."""
+    """Changes a repository's records. Get one from `edit_task_records`, which takes the lock."""
 
     def __init__(self, common: str) -> None:
         self.records = read_task_records(common)

@@ -40,6 +40,7 @@ _FILES_WITH_PATHS = (
     "servers.json",
     "start-defaults.json",
     "tasks.json",
+    "unrecorded-tasks.json",
 )
 _PATH_KEYS = frozenset(
     {

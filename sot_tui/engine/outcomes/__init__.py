@@ -1,1 +1,1 @@
-"""Has each task's work and outcome recorded in its repository, and takes over what earlier releases knew."""
+"""Has each task's work and outcome recorded in its repository."""

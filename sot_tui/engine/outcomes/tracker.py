@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from sot_tui.engine.outcomes.keeper import WorkKeeper
     from sot_tui.fleet.agent_view import AgentView
     from sot_tui.fleet.lifecycle.records import MissingFolder
-    from sot_tui.fleet.planned.task_file import TaskFileContents
 
 _SERVICE = "task records"
 
@@ -48,11 +47,14 @@ class OutcomeTracker:
         self._losses = UnrecordedLosses()
         self._round = asyncio.Lock()
         self._changed = asyncio.Event()
-        self._has_taken_over = False
+        self._started_at = core.home.clock.now()
+        self._has_loaded_stores = False
+        self._is_migration_due = True
 
     async def catch_up(self) -> None:
         """Record all that has happened so far. Call it before reading the records, but not with the task store open."""
         if self._core.fleet.is_host:
+            self._is_migration_due = True  # a repository may be new to us, or its disk mounted by now
             # A caller that gives up must not leave the keeper's thread running beside the next round's.
             await asyncio.shield(self._run_round())
             self._changed.set()  # the service may have worktrees to follow now
@@ -99,8 +101,11 @@ class OutcomeTracker:
     async def _run_round(self) -> None:
         core = self._core
         async with self._round:
-            if not self._has_taken_over:
-                await self._take_over()
+            if not self._has_loaded_stores:
+                await self._load_stores()
+            if self._is_migration_due:
+                self._is_migration_due = False
+                await core.pool.run(self._migrate_repositories)
             agents = self._list_agents()
             if not (agents or self._keeper):
                 return
@@ -124,27 +129,24 @@ class OutcomeTracker:
         self._losses.adopt(agents)
         return self._keeper.update(core.fleet, agents, core.get(TaskStore).contents)
 
-    async def _take_over(self) -> None:
-        """Record what only the stores of earlier releases know. It waits for the next round if one is unreadable."""
+    async def _load_stores(self) -> None:
+        """Load what the keeper records of a task. The next round tries again if a store is unreadable."""
         core = self._core
         with suppress(SotError):  # the service that owns the store reports it
             async with core.get(TaskStore), core.get(DecisionStore):
-                contents = core.get(TaskStore).contents
+                pass
             await core.get(CheckStore).load()
-            if contents.finished or contents.tasks or core.fleet.merged_tasks or core.fleet.queues:
-                await core.pool.run(_take_over, core, contents)
-            self._has_taken_over = True
+            self._has_loaded_stores = True
+
+    def _migrate_repositories(self) -> None:
+        from sot_tui.migrations.repository import start  # noqa: PLC0415  (not needed to draw the first list)
+
+        start.migrate_repositories(self._core.home, self._core.environ, self._started_at)
 
 
 def _may_have_task(agent: AgentView) -> bool:
     """Leave out mere addresses outside our worktrees, of which a shared registry can have a thousand."""
     return bool(agent.row or agent.session or agent.check or agent.decision) or "-wt-" in agent.root
-
-
-def _take_over(core: EngineCore, contents: TaskFileContents) -> None:
-    from sot_tui.engine.outcomes import takeover  # noqa: PLC0415  (not needed to draw the first list)
-
-    takeover.take_over_released_stores(core.home, core.environ, core.fleet, contents)
 
 
 add_service(_SERVICE, lambda core, healthy: core.get(OutcomeTracker).run(healthy))

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sot_tui.base.clock import Clock
     from sot_tui.comm.home import CommHome
 
-FORMAT = 53
+FORMAT = 60
 """The number of the last step."""
 
 _MESSAGE_VERBS = frozenset({"join", "leave", "send", "poll", "relay", "list", "context"})

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 from sot_tui.base import log_file, paths
 from sot_tui.base.clock import format_timestamp
+from sot_tui.base.git.repository_format import require_known_format
 from sot_tui.base.git.turn_mark import TurnMark  # noqa: TC001  (decoding uses it)
 from sot_tui.base.json_file import JsonFile, stored_as
 from sot_tui.base.json_values import encode_value
@@ -104,6 +105,7 @@ def find_record_of_completed_merge(home: CommHome, folder: str, merge_id: str) -
 
 
 def _open_records_file(home: CommHome, common: str) -> JsonFile:
+    require_known_format(common)
     return JsonFile(home.disk, f"{locking.get_merge_state_folder(common)}/merges.json")
 
 

@@ -22,7 +22,7 @@ from sot_tui.work import git, ignored_files, project, side_folders
 from sot_tui.work.confinement.commands import CommandRights, Confinement
 from sot_tui.work.git_commands.building import ask_for_git_folder, build_git_command
 from sot_tui.work.git_commands.failures import describe_failure
-from sot_tui.work.merges import hooks, inspection, locking
+from sot_tui.work.merges import hooks, inspection
 from sot_tui.work.merges.context import run_cancellable_command
 from sot_tui.work.side_folders import delete_path
 from sot_tui.work.working_copy import disposable
@@ -314,7 +314,6 @@ class ScratchWorktree:
             delete_path(self._parent)
             side_folders.create(side_folders.SCRATCH, plan.common)
             paths.make_folder(self._context.home.disk, self.path)
-        delete_path(f"{locking.get_merge_state_folder(plan.common)}/scratch.git")  # where releases up to 0.5 have it
         os.makedirs(f"{folder}/objects/info", exist_ok=True)
         for name in set(os.listdir(folder)) - _KEPT_GIT_FILES:
             delete_path(f"{folder}/{name}")

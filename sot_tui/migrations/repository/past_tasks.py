@@ -1,8 +1,6 @@
-"""Records the tasks that only the stores of release 0.6 and earlier know. It runs git, so call it in a thread.
+"""Records the tasks of release 0.6 and earlier, from what the home knew of them and the repository's `merges.json`.
 
-Those stores are `tasks.json`, `checks.json`, `decisions.json` and `awaited.json`, and each repository's `merges.json`.
-They tie a task to its merge only by its folder and the time. A task that has a record is left alone, so this runs at
-each start, and also takes over what an older release has done since.
+Those releases tie a task to its merge only by its folder and the time. A task that has a record is left alone.
 """
 
 from __future__ import annotations
@@ -10,21 +8,15 @@ from __future__ import annotations
 import math
 import os
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base import paths
 from sot_tui.base.clock import parse_timestamp
 from sot_tui.base.errors import SotError
 from sot_tui.base.git.folder_ids import ensure_folder_id
-from sot_tui.base.git.known_repositories import remember_repository
-from sot_tui.base.git.task_records import Outcome, TaskRecord, edit_task_records, read_task_records
-from sot_tui.base.json_file import JsonFile, stored_as
+from sot_tui.base.git.task_records import Outcome, RecordEditor, TaskRecord, get_records_path
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import short_hash
-from sot_tui.engine.outcomes.keeper import label_planned_task
-from sot_tui.fleet.planned.task_file import RUNNING
 from sot_tui.work import git, worktrees
 from sot_tui.work.branches import base_branch, landed, refs
-from sot_tui.work.checks.inputs import find_repository_without_git
 from sot_tui.work.merges import records as merge_records
 from sot_tui.work.outcomes import turn_refs
 from sot_tui.work.outcomes.arrival import WorkArrival
@@ -32,112 +24,74 @@ from sot_tui.work.outcomes.current_work import list_committed_files
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
 
     from sot_tui.base.git.task_records import TaskRecords
     from sot_tui.comm.home import CommHome
-    from sot_tui.fleet.planned.task_file import StoredTask, TaskFileContents
-    from sot_tui.fleet.values.fleet import Fleet
+    from sot_tui.migrations.files import BackedUpFiles
+    from sot_tui.migrations.unrecorded_tasks import PlannedRun, UnrecordedTasks
     from sot_tui.work.merges.records import MergeRecord
 
 _LISTED_SECS = 14 * 86400
 """`finished` shows no older turn, so older tasks need no list of files."""
 
 
-class _AwaitedWork(NamedTuple):
-    """An entry of `awaited.json`: what was last seen in a worktree for whose merge a task or a prompt waited."""
-
-    repository: str = ""
-    branch: str = ""
-    base: str = ""
-    commit: str = ""
-    seen_at: float = 0.0
-
-
-def take_over_released_stores(
-    home: CommHome, environ: Mapping[str, str], fleet: Fleet, contents: TaskFileContents
-) -> None:
-    """Add the missing records to each repository that can be reached now."""
-    file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/awaited.json")
-    awaited: dict[str, _AwaitedWork] = file.read_or_default(stored_as(dict[str, _AwaitedWork], "folders"), {})
-    running = (stored for stored in contents.tasks if stored.stage == RUNNING and stored.task.has_worktree)
-    ran = [stored for stored in (*contents.finished, *running) if not stored.trial]
-    commons = {project: _find_repository(project) for project in {stored.task.project for stored in ran}}
-    others = {task.check.repository for task in fleet.merged_tasks.values()}
-    others |= {work.repository for work in awaited.values()}
-    for common in filter(os.path.isdir, {*commons.values(), *others}):
-        with suppress(SotError, OSError):  # the next start tries again
-            remember_repository(environ, common)
-            takeover = _Takeover(home, fleet, common)
-            takeover.add_planned_tasks([stored for stored in ran if commons[stored.task.project] == common])
-            takeover.add_other_merges()
-            takeover.add_awaited_work(awaited)
-            takeover.save()
-
-
-def _find_repository(project: str) -> str:
-    if os.path.lexists(f"{project}/.git"):
-        return find_repository_without_git(project)
-    return next((path for path in (f"{project}.git", f"{project}/.bare") if os.path.isdir(path)), "")
-
-
 def _get_time(merge: MergeRecord) -> float:
     return parse_timestamp(merge.at) or 0.0
 
 
-class _Takeover:
-    """Works out the missing records of one repository. Its methods raise SotError or OSError."""
+class PastTasks:
+    """Works out the missing records of one repository, whose lock the caller holds. Raises SotError or OSError."""
 
-    def __init__(self, home: CommHome, fleet: Fleet, common: str) -> None:
-        self._fleet = fleet
+    def __init__(self, home: CommHome, common: str, tasks: UnrecordedTasks) -> None:
+        self._tasks = tasks
         self._common = common
         self._now = home.clock.now()
         self._reader = GitReader(common, git.WRITE_TIMEOUT_S)
-        self._records = read_task_records(common)
+        self._editor = RecordEditor(common)
+        self._records = self._editor.records
         self._merges = merge_records.read_merge_records(home, common)
         self._new: list[TaskRecord] = []
         self._claimed: set[tuple[str, str | None]] = {(record.folder, record.result) for record in self._records}
         """The folder and result of each merge that has its record."""
         self._names: dict[str, str] = {}
 
-    def add_planned_tasks(self, ran: Sequence[StoredTask]) -> None:
+    def add_planned_tasks(self) -> None:
         known = {record.task_id for record in self._records}
-        for position, stored in enumerate(ran):
-            if stored.task.id not in known:
-                reuses = (
-                    later.task.planned_at for later in ran[position + 1 :] if later.task.folder == stored.task.folder
-                )
-                self._new.append(self._describe_planned_task(stored, next(reuses, math.inf)))
+        runs = self._tasks.planned
+        for position, run in enumerate(runs):
+            if run.id not in known:
+                reuses = (later.planned_at for later in runs[position + 1 :] if later.folder == run.folder)
+                self._new.append(self._describe_planned_task(run, next(reuses, math.inf)))
 
-    def _describe_planned_task(self, stored: StoredTask, reused_at: float) -> TaskRecord:
-        task = stored.task
-        label = label_planned_task(stored)
-        decision = self._fleet.decisions.get(task.id)
+    def _describe_planned_task(self, run: PlannedRun, reused_at: float) -> TaskRecord:
         record = TaskRecord(
-            id=short_hash(task.id),
-            outcome=Outcome.REJECTED if decision and decision.rejected_version else Outcome.OPEN,
-            changed_at=max(stored.run_started_at or task.planned_at, decision.decided_at if decision else 0.0),
-            folder=self._records.to_stored_folder(task.folder),
-            title=label.title,
-            keys=label.keys,
-            task_id=task.id,
-            began_at=task.planned_at,
-            name=task.short_name,
-            branch=worktrees.branch_name_for_worktree(task.short_name),
-            target=task.base,
-            commit=stored.commit or None,
+            id=short_hash(run.id),
+            outcome=Outcome.REJECTED if run.is_rejected else Outcome.OPEN,
+            changed_at=run.changed_at,
+            folder=self._records.to_stored_folder(run.folder),
+            title=run.title,
+            keys=run.keys,
+            task_id=run.id,
+            began_at=run.planned_at,
+            name=run.name,
+            branch=worktrees.branch_name_for_worktree(run.name),
+            target=run.base,
+            commit=run.commit,
         )
         if reused_at == math.inf:
             record = self._add_worktree(record)
         own_merges = (
             merge
             for merge in self._merges
-            if os.path.realpath(merge.folder) == task.folder and int(task.planned_at) <= _get_time(merge) < reused_at
+            if os.path.realpath(merge.folder) == run.folder and int(run.planned_at) <= _get_time(merge) < reused_at
         )
         merge = next(filter(self._has_landed, own_merges), None)
         if merge:
             return self._add_merge(record, merge)
-        return record if record.worktree else self._judge_without_worktree(record, is_name_free=reused_at == math.inf)
+        if record.worktree:
+            return record
+        return self._judge_without_worktree(record, can_be_restored=run.is_listed and reused_at == math.inf)
 
     def _add_worktree(self, record: TaskRecord) -> TaskRecord:
         """Tie a record to the worktree in its folder, unless there is none or that has another task."""
@@ -163,7 +117,7 @@ class _Takeover:
         turn_refs.keep_commit(self._common, record, record.commit)
         return record._replace(head=head, origin=origin)
 
-    def _judge_without_worktree(self, record: TaskRecord, *, is_name_free: bool) -> TaskRecord:
+    def _judge_without_worktree(self, record: TaskRecord, *, can_be_restored: bool) -> TaskRecord:
         """Judge a task that git no longer lists, and whose merge is not among the last hundred."""
         arrival = WorkArrival(self._common, record)
         with suppress(SotError):  # its target is gone
@@ -176,8 +130,7 @@ class _Takeover:
             return record._replace(outcome=Outcome.REMOVED, commit=None)
         if not arrival.has_commit(record.commit):
             return record._replace(outcome=Outcome.UNKNOWN, commit=None)
-        is_listed = any(task.id == record.task_id for task in self._fleet.started_tasks.values())
-        if is_listed and is_name_free:
+        if can_be_restored:
             return self._keep_checked_work(record._replace(worktree=record.id))
         return record._replace(outcome=Outcome.REMOVED)
 
@@ -188,14 +141,14 @@ class _Takeover:
 
     def _add_merge(self, record: TaskRecord, merge: MergeRecord) -> TaskRecord:
         self._claimed.add((record.folder, merge.new))
-        merged = (task for task in self._fleet.merged_tasks.values() if task.commit == merge.new)
+        merged = (task for task in self._tasks.merged if task.commit == merge.new)
         task = next((task for task in merged if os.path.realpath(task.folder) == os.path.realpath(merge.folder)), None)
         if task:
             record = record._replace(
                 title=record.title or task.title,
-                task_id=record.task_id or task.task_id or None,
+                task_id=record.task_id or task.task_id,
                 began_at=record.began_at or task.started_at,
-                cost=task.check.cost,
+                cost=task.cost,
             )
         return record._replace(
             outcome=Outcome.NO_CHANGE if merge.method == merge_records.CLEAN_UP else Outcome.LANDED,
@@ -221,9 +174,11 @@ class _Takeover:
             return {path: (at,) for path, at in list_committed_files(self._common, commits).items()}
         return None
 
-    def add_other_merges(self) -> None:
+    def add_other_merges(self, before: float) -> None:
         """Add the tasks that were started by hand, and that we have landed."""
         for merge in self._merges:
+            if _get_time(merge) >= int(before):
+                continue
             folder = self._records.to_stored_folder(merge.folder)
             record_id = short_hash(f"{merge.id} {merge.folder}")
             is_known = (folder, merge.new) in self._claimed or record_id in self._records.by_id
@@ -233,27 +188,30 @@ class _Takeover:
             self._new.append(self._add_merge(TaskRecord(record_id, Outcome.LANDED, 0.0, folder, name=name), merge))
 
     def _has_later_record(self, folder: str, merge: MergeRecord) -> bool:
-        """Return whether this release has looked after the folder since. It then knows better, as after an undo."""
+        """Return whether the folder has been recorded since. That record knows better, as after an undo."""
         in_folder = self._records.list_in_folder(os.path.join(self._common, folder))
         return any((record.seen_at or 0.0) >= _get_time(merge) for record in in_folder)
 
-    def add_awaited_work(self, awaited: Mapping[str, _AwaitedWork]) -> None:
+    def add_awaited_work(self) -> None:
         """Add the worktrees that were removed while a follower waited for them."""
-        for path, work in awaited.items():
+        for work in self._tasks.awaited:
+            path = work.folder
             folder = self._records.to_stored_folder(path)
             is_known = self._records.find_in_folder(path) or any(record.folder == folder for record in self._new)
-            if work.repository == self._common and work.base and not (is_known or os.path.lexists(path)):
+            if not (is_known or os.path.lexists(path)):
                 record = TaskRecord(short_hash(path), Outcome.OPEN, work.seen_at, folder, seen_at=work.seen_at)
                 self._new.append(record._replace(branch=work.branch, target=work.base, commit=work.commit or None))
 
-    def save(self) -> None:
+    def save(self, files: BackedUpFiles) -> None:
         if self._new:
-            with edit_task_records(self._common) as editor:
-                editor.save(*_fold_into(editor.records, sorted(self._new, key=lambda record: record.changed_at)))
+            path = get_records_path(self._common)
+            files.prepare_change(path)
+            self._editor.save(*_fold_into(self._records, sorted(self._new, key=lambda record: record.changed_at)))
+            files.disk.flush_folder(os.path.dirname(path))
 
 
 def _fold_into(records: TaskRecords, new: Sequence[TaskRecord]) -> Iterator[TaskRecord]:
-    """Yield the records to save. A command may have recorded a task under the older engine, without its line."""
+    """Yield the records to save. A command or another home may have recorded a task already, without its line."""
     for record in new:
         unnamed = (other for other in records.list_in_folder(records.get_folder(record)) if not other.task_id)
         same = (

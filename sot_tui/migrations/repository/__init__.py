@@ -1,0 +1,1 @@
+"""The migrations of what we store in a repository's git folder."""
