@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.machine_name import machine_name_file_path
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.migrations.home import steps as home_steps
@@ -23,6 +24,7 @@ from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.migrations.repository import steps as repository_steps
 from sot_tui.migrations.repository.start import migrate_repositories
 from sot_tui.migrations.runner import MigrationError
+from tests.compat.release import run
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 
@@ -183,3 +185,27 @@ def test_newer_repository_is_left_as_it_is_and_its_tasks_keep_waiting(night):
     migrate()
     assert list_differences(read_tree(night.project), original) == []
     assert (night.home / ".local/state/sot/tui/unrecorded-tasks.json").exists()
+
+
+def read_titles_of_landed_tasks(machine):
+    week = machine.run_engine_command("list_finished_work", today_start=0.0, week_start=0.0)
+    return [task["title"] for task in week["past_tasks"] if task["outcome"] == "landed"]
+
+
+def test_running_engine_migrates_a_repository_whose_disk_is_mounted_later(morning):
+    source = morning.home / "src"
+    unmounted = source.rename(morning.home / "unmounted")
+    morning.project = morning.home
+    morning.start()
+    assert read_titles_of_landed_tasks(morning) == []
+    unmounted.rename(source)
+    assert len(read_titles_of_landed_tasks(morning)) == 2
+
+
+def test_waiting_tasks_follow_a_project_that_has_moved(morning):
+    morning.project = morning.home
+    (morning.home / "src").rename(morning.home / "code")
+    assert run("sotd moved ~/src ~/code", str(morning.home))[0] == 0
+    migrate()
+    records = read_task_records(str(morning.home / "code/shop/.git"))
+    assert len([record for record in records if record.keys and record.outcome is Outcome.LANDED]) == 2
