@@ -151,6 +151,15 @@ class OtherMachine:
                 with suppress(ProcessLookupError):
                     os.killpg(pid, number)
 
+    def switch_off(self):
+        (self.folder / "down").touch()
+        while pids := self.pids():
+            for pid in pids:
+                with suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+        for daemon in self.started_daemons:
+            daemon.wait()
+
     def pids(self):
         home = {"HOME": self.env["HOME"]}
         return [pid for pid in processes.list_all_pids() if processes.read_selected_env_vars(pid, ["HOME"]) == home]
@@ -186,10 +195,4 @@ def other_machines(comm_home, monkeypatch):
     monkeypatch.setattr(ssh_connection, "SILENCE_SECS", DEADLINE_SECS)  # so that a slow machine is not seen as offline
     yield machines
     for machine in machines.made:
-        (machine.folder / "down").touch()
-        while pids := machine.pids():
-            for pid in pids:
-                with suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
-        for daemon in machine.started_daemons:
-            daemon.wait()
+        machine.switch_off()

@@ -113,7 +113,7 @@ class Office:
         return row
 
     def _choose_call(self, agent, turns):
-        news = json.dumps(list(itertools.takewhile(lambda turn: not _is_models_turn(turn), reversed(turns))))
+        news = read_news(turns)
         if step := next((step for step in list(self._calls) if step in news), None):
             return self._calls.pop(step)
         if question := re.search(r"\[question ([0-9a-z]{8})\b", news):
@@ -127,6 +127,11 @@ class Office:
             if result := re.search('"tool_result"|_call_output"', after):
                 return after[result.end() :]
         return ""
+
+
+def read_news(turns):
+    """Return, as JSON, what a conversation has gained since the model last spoke."""
+    return json.dumps(list(itertools.takewhile(lambda turn: not _is_models_turn(turn), reversed(turns))))
 
 
 def _is_models_turn(turn):
