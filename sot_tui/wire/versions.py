@@ -27,7 +27,9 @@ def is_left_behind(engine: daemon_lock.DaemonLockHolder) -> bool:
 def format_upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
     engine = daemon_lock.read_last_lock_holder(home, environ)
-    if about.get_running_build().is_older_than(engine.build):
+    is_still_installed = about.format_version(about.read_build_commit()) == about.get_package_version()
+    was_downgraded = is_still_installed and engine.installation == about.INSTALLATION
+    if about.get_running_build().is_older_than(engine.build) and not was_downgraded:
         return REOPEN
     if engine.process_kind == "dashboard":
         return f"close the dashboard with pid {engine.pid} (q) and open it again"

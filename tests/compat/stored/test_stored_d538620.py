@@ -2,10 +2,14 @@
 
 import json
 import re
+import subprocess
+import time
+from pathlib import Path
+from uuid import uuid4
 
 import pytest
 
-from tests.compat.old_daemons.test_running_b35f239 import assert_plugin_takes_prompts
+from tests.answers.scripted_claude import wait_for_file_text
 from tests.compat.packed_home import read_tasks, wait_for_fleet_field, wait_for_phases
 from tests.compat.release import document, run
 from tests.compat.release_b0aee30 import git, wait_for_merges
@@ -161,7 +165,23 @@ def test_first_command_removes_the_codex_rules(whole_day):
 @pytest.mark.needs("node")
 def test_installed_plugin_takes_prompts(machine, tmp_path):
     unpack(tmp_path)
-    assert_plugin_takes_prompts(machine, tmp_path, machine.commands / "sot-tui")
+    for module in tmp_path.glob("home/.claude/skills/sot-tui/hooks/*.ts"):  # they are plain JavaScript
+        source = module.read_text().replace(f"{tmp_path}/home/.local/bin/sot-tui", str(machine.commands / "sot-tui"))
+        (tmp_path / f"{module.stem}.mjs").write_text(source.replace('.ts"', '.mjs"'))
+    machine.start()
+    command = ["claude", Path(__file__).with_name("plugin_host.mjs"), tmp_path]
+    log = tmp_path / "log"
+    with log.open("w") as output, subprocess.Popen(command, executable="node", stdout=output) as claude:
+        try:
+            session = {"sessionId": str(uuid4()), "cwd": str(machine.project), "status": "idle"}
+            machine.write(f".claude/sessions/{claude.pid}.json", session | {"statusUpdatedAt": int(time.time() * 1000)})
+            until(lambda: machine.ask("tui.fleet")["sessions"])
+            for text in ("one", "two"):
+                fields = {"to": f"session:claude:{session['sessionId']}", "text": text, "id": text}
+                until(lambda fields=fields: machine.run_engine_command("send_prompt", **fields)["delivered"])
+            assert wait_for_file_text(log) == "prompted: one\nprompted: two\n"
+        finally:
+            claude.kill()
 
 
 def test_removing_the_setup_leaves_only_the_files_of_the_user(whole_day):
