@@ -1,6 +1,5 @@
 """Who may answer a request, which engine its hook asks, and that one answer counts."""
 
-import fcntl
 import json
 import os
 import select
@@ -8,11 +7,12 @@ import signal
 import socket
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.wire import daemon_lock
 from tests.answers.scripted_claude import SILENT, ScriptedClaude, ScriptedProcess, answer_socket_path
 from tests.protocol.e2e.test_verbs_process import beneath
 from tests.support.e2e.cli_sandbox import COMMAND
@@ -161,11 +161,14 @@ def test_hook_exits_silently_if_no_engine_runs(claude):
     assert claude.ask().result() == SILENT
 
 
-@pytest.mark.parametrize(("held", "sent"), [(fcntl.LOCK_UN, b""), (fcntl.LOCK_SH, b""), (fcntl.LOCK_EX, b"{")])
-def test_fake_engine_that_does_not_hold_the_lock_receives_nothing(machine, claude, held, sent):
+@pytest.mark.parametrize(("holds_lock", "sent"), [(False, b""), (True, b"{")])
+def test_fake_engine_that_does_not_hold_the_lock_receives_nothing(machine, claude, holds_lock, sent):
     answer_socket_path(machine).parent.mkdir(parents=True)
-    with listening(answer_socket_path(machine)) as false, open(paths.daemon_lock_path(os.environ), "wb") as lock:
-        fcntl.flock(lock, held)
+    home = get_current_comm_home()
+    with listening(answer_socket_path(machine)) as false, ExitStack() as lock:
+        lock.callback(daemon_lock.release_daemon_lock, home, daemon_lock.try_acquire_daemon_lock(home, os.environ))
+        if not holds_lock:
+            lock.close()  # the file still names this process
         hook = claude.ask()
         until(lambda: is_called(false))
         with false.accept()[0] as line:

@@ -5,7 +5,7 @@ from tests.compat.release_2d6cb4a import decided
 from tests.compat.release_59f187a import stored
 from tests.compat.release_473d09c import tried
 from tests.compat.release_b0aee30 import night
-from tests.compat.release_b35f239 import old_commands, shop
+from tests.compat.release_b35f239 import shop
 from tests.compat.release_d538620 import whole_day
 from tests.compat.release_f219219 import midnight
 from tests.support.machine import machine
@@ -18,7 +18,6 @@ __all__ = [
     "midnight",
     "morning",
     "night",
-    "old_commands",
     "other_machines",
     "released",
     "shop",

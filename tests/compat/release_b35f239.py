@@ -17,7 +17,6 @@ import pytest
 
 from sot_tui.base import processes
 from tests.compat.packed_home import move_into_home, unpack_home
-from tests.compat.release import install
 from tests.compat.release_59f187a import FAKE_PROGRAM, OLD_ROOT
 
 COUPONS, DOCS, TAX = (f"shop-wt-{name}-fixbox" for name in ("coupons", "docs", "tax"))
@@ -54,9 +53,3 @@ def shop(machine, monkeypatch):
     move_into_home(machine, monkeypatch, programs)
     yield machine
     stop_atlas(machine)
-
-
-@pytest.fixture(scope="session")
-def old_commands(tmp_path_factory):
-    """Return the `bin` folder of an install of that release."""
-    return install("b35f239", tmp_path_factory.mktemp("b35f239"))

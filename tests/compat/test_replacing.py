@@ -92,7 +92,7 @@ def test_daemon_moves_to_a_new_build_by_itself(machine, install, claude):
 
     assert (engine().pid, engine().built) == (str(machine.daemon.pid), "2")
     assert agent in row.text()
-    (request,) = until(lambda: json.loads(run("needs", "--json", PYTHONPATH=str(site)).stdout)["needs"])
+    (request,) = until(machine.answerable_requests)
     assert run("answer", request["id"], "1", PYTHONPATH=str(site)).returncode == 0
     assert hook.decision()["behavior"] == "allow"
 

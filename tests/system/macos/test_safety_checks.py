@@ -174,22 +174,15 @@ def test_hook_trusts_the_engine_by_its_posix_lock(mac, claude):
     assert run(mac, "python", "-c", ask, paths.daemon_pid_lock_path(os.environ)) == f"{mac.daemon.pid}\n"
 
 
-@pytest.mark.parametrize(
-    ("lock", "recorded_pid", "sent"),
-    [(fcntl.LOCK_EX, os.getpid, b"{"), (fcntl.LOCK_UN, os.getpid, b""), (fcntl.LOCK_EX, os.getppid, b"")],
-    ids=["an earlier release", "no lock", "another holder"],
-)
-def test_hook_trusts_a_listener_without_a_posix_lock_only_if_it_is_an_earlier_engine(
-    mac, claude, lock, recorded_pid, sent
-):
+def test_hook_does_not_trust_a_listener_without_the_posix_lock(mac, claude):
     answer_socket_path(mac).parent.mkdir(parents=True)
     with listening(answer_socket_path(mac)) as listener, open(paths.daemon_lock_path(os.environ), "w") as file:
-        print(recorded_pid(), file=file, flush=True)
-        fcntl.flock(file, lock)
+        print(os.getpid(), file=file, flush=True)
+        fcntl.flock(file, fcntl.LOCK_EX)
         hook = claude.ask()
         until(lambda: is_called(listener))
         with listener.accept()[0] as connection:
-            assert connection.recv(1) == sent
+            assert connection.recv(1) == b""
             claude.set_status("busy")
             assert hook.result() == SILENT
 

@@ -6,6 +6,7 @@ import pytest
 
 from sot_tui.agents import claude, codex
 from sot_tui.agents.channels import mail_signals
+from sot_tui.base import start_lock
 from sot_tui.hooks import permission_hook
 from sot_tui.hooks.hook_input import HookInput
 from sot_tui.wire import hook_to_engine
@@ -78,6 +79,16 @@ def test_engine_is_told_when_the_answer_is_printed(scene, engine):
     engine.sendall(b"yes\n")
     assert forward(scene, watch(scene)) == [b"yes\n"]
     assert engine.recv(1 << 16).endswith(hook_to_engine.ANSWER_CONFIRMED)
+
+
+@pytest.mark.usefixtures("agent")
+def test_request_waits_for_an_engine_that_is_starting(scene, engine, monkeypatch):
+    connections = iter([None, hook_to_engine.connect_to_engine()])
+    monkeypatch.setattr(hook_to_engine, "connect_to_engine", lambda *_: next(connections))
+    set_status(scene, "waiting")
+    engine.sendall(b"yes\n")
+    with start_lock.holding(scene.environ):
+        assert forward(scene, watch(scene)) == [b"yes\n"]
 
 
 @pytest.mark.usefixtures("agent")
