@@ -1,1 +1,1 @@
-"""Two programs that belong to `agents/channels/`. Released daemons start them with `python -m`, so their paths stay."""
+"""Programs that talk to Codex's server. `own_server` keeps its path, since an upgrade replaces it under the engine."""

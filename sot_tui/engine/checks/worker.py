@@ -39,11 +39,11 @@ def _run_check(engine: WorkerConnection, task: dict[str, Any]) -> object:
     check = TurnCheck(context, task["folder"], earlier, task["time_limit"])
     return check.run(
         reuse_pass=task["reuse_pass"],
-        keep_result=task.get("keep_result", False),
-        task_period=task.get("task_period"),
-        find_untested=task.get("find_untested", False),
+        keep_result=task["keep_result"],
+        task_period=task["task_period"],
+        find_untested=task["find_untested"],
     )
 
 
 if __name__ == "__main__":
-    receive_and_run_one_task(_run_check)
+    receive_and_run_one_task(_run_check, is_resumed=lambda task: "project" not in task)

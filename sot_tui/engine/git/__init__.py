@@ -1,1 +1,1 @@
-"""The git status of agents' folders. `reviewer_worker` belongs to `engine/reviews/`, but keeps its released path."""
+"""The git status of agents' folders. `reviewer_worker` belongs to `engine/reviews/`, but a worker's path stays."""

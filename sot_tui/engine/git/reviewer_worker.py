@@ -15,4 +15,4 @@ def _run_review_task(engine: WorkerConnection, request: dict[str, Any]) -> Revie
 
 
 if __name__ == "__main__":
-    receive_and_run_one_task(_run_review_task)
+    receive_and_run_one_task(_run_review_task, is_resumed=lambda _: True, heartbeat="ping")

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.agents.occupant import AgentOrShellInFolder
+from sot_tui.base import about
 from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.work import project
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from sot_tui.work.merges.context import MergeStage
 
 _REPORT_SECS = 0.1
+_WAITING_REPORT_SECS = 1.0
+_OTHER_BUILD = "The installed sot-tui has changed. To go on, run `sotd restart` or reopen the dashboard"
 
 
 class WorkerConnection:
@@ -96,13 +99,36 @@ class ProgressReporter:
             self._is_cancelled = True
 
 
-def receive_and_run_one_task(run_task: Callable[[WorkerConnection, dict[str, Any]], object]) -> None:
-    """Receive a task from the engine on standard input, run it, and send back its result or error."""
+def _wait_until_cancelled(engine: WorkerConnection, heartbeat: str) -> None:
+    with suppress(RefusedError):  # the engine has gone, or the user has cancelled the task
+        while True:
+            engine.call_engine_function(heartbeat, {"step": _OTHER_BUILD, "output": [_OTHER_BUILD]})
+            time.sleep(_WAITING_REPORT_SECS)
+
+
+def receive_and_run_one_task(
+    run_task: Callable[[WorkerConnection, dict[str, Any]], object],
+    *,
+    is_resumed: Callable[[dict[str, Any]], bool] = lambda _: False,
+    heartbeat: str = "progress",
+) -> None:
+    """Receive a task from the engine on standard input, run it, and send back its result or error.
+
+    Between an upgrade and its restart, an engine starts workers of another build, which never run its tasks. They
+    refuse, unless `is_resumed` says that the next engine runs the task again. A refusal would be stored as that task's
+    failure, so the worker keeps it pending instead, by calling the engine's function `heartbeat` until the engine goes.
+    """
     engine = WorkerConnection(socket.socket(fileno=os.dup(0)))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # git and the check must not inherit the socket
     # A service manager stops the check together with us, and that must not be reported as the branch's failure.
     signal.signal(signal.SIGTERM, engine.disconnect)
     try:
-        engine.send({"value": run_task(engine, engine.receive())})
+        task = engine.receive()
+        if task.get("build") == about.get_package_version():
+            engine.send({"value": run_task(engine, task)})
+            return
+        if is_resumed(task):
+            _wait_until_cancelled(engine, heartbeat)
+        engine.send({"error": _OTHER_BUILD})
     except Exception as error:  # noqa: BLE001  (any error is shown to the user)
         engine.send({"error": describe_error(error)})

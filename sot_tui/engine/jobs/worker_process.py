@@ -15,6 +15,7 @@ import sys
 import threading
 from typing import TYPE_CHECKING, Any
 
+from sot_tui.base import about
 from sot_tui.base.errors import RefusedError, SotError, describe_error
 from sot_tui.base.json_values import decode_value, encode_value
 from sot_tui.engine.client import StopAgentTerminal
@@ -39,7 +40,7 @@ class WorkerDiedError(RefusedError):
 
 
 class WorkerLauncher:
-    """Runs tasks in new processes of one module, whose `python -m` path never changes after a release."""
+    """Runs tasks in new processes of one module, whose path must stay: an upgrade replaces it under the engine."""
 
     def __init__(self, core: EngineCore, module: str) -> None:
         self._core = core
@@ -63,7 +64,7 @@ class WorkerLauncher:
         the worker.
         """
         handlers |= {"occupants": self._list_occupants, "end": self._remove_agent}
-        request = {"home": self._core.home.path, **task}
+        request = {"build": about.get_package_version(), "home": self._core.home.path, **task}
         data = await _talk_to_worker(self._core.pool.run, environ, request, handlers, self._module)
         result: T = decode_value(result_type, data, lenient=True)
         return result

@@ -385,7 +385,7 @@ class MergeQueue:
         await self._save_jobs()
         # The dashboard's environment is not stored, so it is missing after a restart.
         environ = self._environments.get(jobs[0].progress.batch) or await self.workers.read_environment(0)
-        task = {"task": "land", "jobs": [job._replace(output=()) for job in jobs], "takes_staying": True}
+        task = {"task": "land", "jobs": [job._replace(output=()) for job in jobs]}
         handlers = {"progress": show_progress, "leftovers": save_leftovers, "staying": record_staying}
         results = await self.workers.run(tuple[MergeResult, ...], environ, task, **handlers)
         return dict(zip(ids, results, strict=True))

@@ -43,22 +43,12 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
     )
     match task["task"]:
         case "plan":
-            subjects = task.get("subjects", {})
-            reports = task.get("reports", {})
-            agents = [
-                previews.AgentToMerge(key, name, folder, tuple(topics), subjects.get(key, ""), reports.get(key, ""))
-                for key, name, folder, *topics in task["agents"]
-            ]
-            request = PreviewMerges(
-                (), task["into"], task.get("delete_ignored", False), task.get("files"), task.get("for_request", False)
-            )
-            occupants = engine.list_agents_with_folders()
-            return previews.preview_merges(home, agents, occupants, request, task.get("task_titles", {}))
+            return _plan_merges(engine, home, task)
         case "plan undo":
             return previews.preview_undo(home, task["folder"], engine.list_agents_with_folders())
         case "discard":
             return removal.discard_worktree_of_removed_agent(
-                home, task["folder"], RemovalConsent(tuple(task.get("ignored", ())))
+                home, task["folder"], RemovalConsent(tuple(task["ignored"]))
             )
         case "unblock" | "go on" | "restore":
             return _lead_on(context, task)
@@ -71,7 +61,20 @@ def _run_merge_task(engine: WorkerConnection, task: dict[str, Any]) -> object:
             return offering.withdraw_offer(context, decode_stored(Offer, task["offer"]))
         case "undo":
             return execution.undo_confirmed_merge(context, decode_value(UndoMerge, task["command"], lenient=True))
-    return _land_jobs(engine, context, task)
+        case "land":
+            return _land_jobs(engine, context, task)
+    raise RefusedError(f"{task['task']} is no task for the merge worker")
+
+
+def _plan_merges(engine: WorkerConnection, home: CommHome, task: dict[str, Any]) -> object:
+    subjects = task["subjects"]
+    reports = task["reports"]
+    agents = [
+        previews.AgentToMerge(key, name, folder, tuple(topics), subjects.get(key, ""), reports.get(key, ""))
+        for key, name, folder, *topics in task["agents"]
+    ]
+    request = PreviewMerges((), task["into"], task["delete_ignored"], task["files"], task["for_request"])
+    return previews.preview_merges(home, agents, engine.list_agents_with_folders(), request, task["task_titles"])
 
 
 def _lead_on(context: MergeContext, task: dict[str, Any]) -> object:
@@ -84,16 +87,11 @@ def _lead_on(context: MergeContext, task: dict[str, Any]) -> object:
 
 
 def _land_jobs(engine: WorkerConnection, context: MergeContext, task: dict[str, Any]) -> object:
-    # A released engine that is still running sends one job, and takes one tree and one result.
-    is_single = "job" in task
     reporter = ProgressReporter(engine)
-    jobs = decode_value(tuple[MergeJob, ...], [task["job"]] if is_single else task["jobs"], lenient=True)
-
-    def store_leftovers(trees: Mapping[str, str]) -> None:
-        engine.call_engine_function("leftovers", trees[jobs[0].id] if is_single else trees)
+    jobs = decode_value(tuple[MergeJob, ...], task["jobs"], lenient=True)
 
     def report_staying(failures: Mapping[str, MergeResult]) -> None:
-        if failures and task.get("takes_staying"):  # a released engine does not know this call
+        if failures:
             with suppress(RefusedError):  # the next progress report finds that the engine has gone
                 engine.call_engine_function("staying", failures)
 
@@ -104,16 +102,10 @@ def _land_jobs(engine: WorkerConnection, context: MergeContext, task: dict[str, 
         is_cancelled=reporter.is_cancelled,
         requester=jobs[0].asked_by,
     )
-    results = execution.land_jobs(context, jobs, store_leftovers)
+    results = execution.land_jobs(context, jobs, partial(engine.call_engine_function, "leftovers"))
     reporter.send_progress_to_engine()
-    if not is_single:
-        return results
-    (result,) = results
-    if task.get("whole_result"):
-        return result
-    # An engine that still runs release 0.2 takes exactly these keys.
-    return {"ok": result.ok, "message": result.message, "fix_prompt": result.fix_prompt, "commit": result.commit}
+    return results
 
 
 if __name__ == "__main__":
-    receive_and_run_one_task(_run_merge_task)
+    receive_and_run_one_task(_run_merge_task, is_resumed=lambda task: task["task"] == "land")

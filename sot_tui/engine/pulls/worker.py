@@ -99,7 +99,7 @@ def _run_pull_request_task(engine: WorkerConnection, task: dict[str, Any]) -> Pu
     folder = task["folder"]
     if task["task"] == "run":
         command = decode_value(RunPlannedPullRequestStep, task["command"], lenient=True)
-        return _run_confirmed_pull_request_step(engine, home, folder, command, is_script=task.get("is_script", True))
+        return _run_confirmed_pull_request_step(engine, home, folder, command, is_script=task["is_script"])
     if task["task"] == "feedback":
         prompt = feedback.build_feedback_prompt(PullRequestTracker(home), folder, checkout.find_checkout(folder))
         return PullRequestJobProgress(done=True, feedback=PullRequestFeedbackPreview(*prompt))

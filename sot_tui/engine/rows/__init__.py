@@ -1,1 +1,1 @@
-"""Holds only the path by which released daemons start a capsule. The code is in `engine/terminals/capsule/`."""
+"""Holds only the path by which capsules are started and recognised. The code is in `engine/terminals/capsule/`."""

@@ -1,4 +1,4 @@
-"""The capsule's entry point. Every release starts a capsule, and recognises a running one, by this module's name."""
+"""The capsule's entry point. Capsules outlive an upgrade and are recognised by this module's name, so it must stay."""
 
 from sot_tui.engine.terminals.capsule.main import main
 

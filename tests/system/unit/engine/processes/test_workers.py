@@ -6,11 +6,13 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import threading
 from types import SimpleNamespace
 
 import pytest
 
+from sot_tui.base import about
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.client import CommandOutcome
 from sot_tui.engine.executors import SingleThreadExecutor
@@ -50,7 +52,7 @@ def test_terminated_or_failing_worker_disconnects_or_reports_the_error(pair, mon
     handlers = {}
     replaced = []
     connections = []
-    engine.sendall(b"{}\n")
+    engine.sendall(json.dumps({"build": about.get_package_version()}).encode() + b"\n")
     with monkeypatch.context() as patch:
         patch.setattr(socket, "socket", lambda fileno: os.close(fileno) or pair[1])
         patch.setattr(os, "dup2", lambda source, target: os.close(source) or replaced.append(target))
@@ -59,6 +61,28 @@ def test_terminated_or_failing_worker_disconnects_or_reports_the_error(pair, mon
     assert ("bug" in json.loads(engine.recv(999))["error"], replaced) == (True, [0])
     handlers[signal.SIGTERM]()
     assert engine.recv(1, socket.MSG_DONTWAIT) == b""
+
+
+@pytest.mark.e2e
+@pytest.mark.parametrize(
+    ("module", "task", "heartbeat"),
+    [
+        ("merges.worker", {"task": "land"}, "progress"),
+        ("checks.worker", {"folder": "/shop"}, "progress"),
+        ("git.reviewer_worker", {"review": {}}, "ping"),
+        ("merges.worker", {"task": "discard"}, None),
+    ],
+)
+def test_task_of_another_build_waits_for_the_next_engine_or_is_refused(module, task, heartbeat):
+    engine, theirs = socket.socketpair()
+    engine.settimeout(DEADLINE_SECS)
+    command = [sys.executable, "-m", f"sot_tui.engine.{module}"]
+    with theirs, subprocess.Popen(command, stdin=theirs), engine, engine.makefile() as messages:
+        engine.sendall(json.dumps({"build": "another", **task}).encode() + b"\n")
+        if heartbeat:
+            assert json.loads(messages.readline())["call"] == heartbeat
+            engine.sendall(b'{"error": "Cancelled"}\n')
+        assert "sotd restart" in json.loads(messages.readline())["error"]
 
 
 @pytest.fixture
