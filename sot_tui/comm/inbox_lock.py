@@ -57,10 +57,8 @@ class HeldInboxLock(NamedTuple):
     descriptor: int
 
 
-class InboxLockTimeout(NamedTuple):
+class InboxLockTimeout:
     """Another process held the inbox lock until the timeout."""
-
-    waited_s: float
 
 
 class InboxLockFailed(NamedTuple):
@@ -96,7 +94,7 @@ def acquire_inbox_lock(
         return InboxLockFailed("cannot open its lock file")
     except OSError as error:
         return InboxLockFailed(f"flock {error.errno}: {error.strerror}")
-    return held or InboxLockTimeout(wait_s)
+    return held or InboxLockTimeout()
 
 
 def release_inbox_lock(home: CommHome, held: HeldInboxLock) -> None:

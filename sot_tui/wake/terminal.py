@@ -116,13 +116,6 @@ class TerminalEmulator(SequenceInterpreter):
 
     # -- called by readers of the screen -------------------------------------------------------------------------------
 
-    @property
-    def screen_revision(self) -> int:
-        """A number that increases whenever the visible screen changes."""
-        if self._is_dirty and self._frame_started_at is None:
-            self._update_snapshot()
-        return self._snapshot.revision
-
     def is_in_synchronized_update(self, now: float) -> bool:
         """Return whether the program is partway through a synchronized update (mode 2026) that has not timed out."""
         return self._frame_started_at is not None and now - self._frame_started_at < _SYNCHRONIZED_S

@@ -104,11 +104,6 @@ _BLANK_REQUEST = PendingAgentRequest(id="", session="", channel="", since=0.0, k
 """The basis for a question that the engine has no request for."""
 
 
-def question_from_summary(summary: str) -> AgentQuestion:
-    """Build a question without answers, for a request of which only a summary is known."""
-    return question_from_request(_BLANK_REQUEST._replace(title=summary))
-
-
 def question_from_request(request: PendingAgentRequest, project: str = "") -> AgentQuestion:
     """Build the question for an agent's request.
 

@@ -303,10 +303,6 @@ class LineList(ScrollKeysMixin, ScrollView, can_focus=True):
         """The key of the entry on each row of the list, or None for a row that shows no entry."""
         return self._keys
 
-    def get_visible_row_of_line_key(self, key: str) -> int:
-        """Return the row on which the line with this key appears, counted from the top of the widget."""
-        return self._row_keys.index(key) - self.scroll_offset.y
-
     def _update_virtual_size(self) -> None:
         self.virtual_size = Size(self.size.width, len(self._keys))
 

@@ -39,7 +39,7 @@ from sot_tui.screens.widgets.lines import LineList
 from tests.dashboard.properties import nav_model as model
 from tests.dashboard.properties.nav_model import Lock, World, stamp
 from tests.support.screens.pilot import patient_pilot, render_screen_lines  # noqa: F401  (a fixture)
-from tests.support.screens.real_engine import DEADLINE_SECS
+from tests.support.screens.real_engine import DEADLINE_SECS, find_visible_row
 from tests.support.sweeps import sweep
 
 if TYPE_CHECKING:
@@ -466,7 +466,7 @@ class Play:
         handle = self.random.choice(finished if finished and self.random.random() < 0.7 else seen)
         self.world.selected = handle
         self.view(handle)
-        await self.pilot.click(self.lines, offset=(6, self.lines.get_visible_row_of_line_key(handle)))
+        await self.pilot.click(self.lines, offset=(6, find_visible_row(self.lines, handle)))
         return f"a click on {handle}"
 
     async def clears(self) -> str:

@@ -59,6 +59,11 @@ def _evaluate(condition: Callable[[], object]) -> object:
         return False
 
 
+def find_visible_row(lines: LineList, key: str) -> int:
+    """Return the row on which the line with this key appears, counted from the top of the list."""
+    return lines._row_keys.index(key) - lines.scroll_offset.y
+
+
 def is_layout_stable(lines):
     """Return whether a list's lines have stayed in place long enough to accept a click."""
     return not lines._recent_layouts or time.monotonic() - lines._recent_layouts[-1][0] >= the_lines.CLICK_GRACE_SECS
@@ -101,7 +106,7 @@ class OpenDashboard(NamedTuple):
     def line_of(self, handle: str) -> str:
         """Return the rendered text of all the rows of an agent's entry in the list."""
         key = self.id_of(handle)
-        top = self.lines.get_visible_row_of_line_key(key)
+        top = find_visible_row(self.lines, key)
         return "".join(self.lines.render_line(top + row).text for row in range(self.lines._row_keys.count(key)))
 
     async def until(self, condition: Callable[[], object], description: str = "") -> None:
@@ -123,7 +128,7 @@ class OpenDashboard(NamedTuple):
     async def click_list_line(self, lines: LineList, key: str, x: int = 10, times: int = 1) -> None:
         """Click a line of any list, once its lines have stopped moving."""
         await self.until(lambda: is_layout_stable(lines), "the lines to stop moving")
-        await self.pilot.click(lines, offset=(x, lines.get_visible_row_of_line_key(key)), times=times)
+        await self.pilot.click(lines, offset=(x, find_visible_row(lines, key)), times=times)
 
     async def click_key(self, label: str) -> None:
         """Click the key hint with this label at the bottom of the screen."""

@@ -12,6 +12,7 @@ from sot_tui.screens.list import agent_list, arranging
 from sot_tui.screens.list.arranging import AgentListRow, ListRowKind
 from sot_tui.screens.terminals import live, question
 from tests.support.screens.pictures import assert_snapshot
+from tests.support.screens.real_engine import find_visible_row
 from tests.support.screens.scenes import MANY_AGENTS, TYPICAL_AGENTS, Scene, click_words, open_scene, press, terminal
 
 SIZES = pytest.mark.parametrize("size", [(50, 20), (80, 24), (120, 40), (200, 60)], ids="{0[0]}x{0[1]}".format)
@@ -226,7 +227,7 @@ async def test_finished_turn_counts_as_seen_only_in_a_terminal_that_was_entered(
 
 async def test_lines_do_not_move_while_the_pointer_is_over_them():
     async with open_scene({"a": "* Busy", "b": "* Busy", "c": "o"}) as one:
-        await one.pilot.hover(one.lines, (5, one.lines.get_visible_row_of_line_key("row:b")))
+        await one.pilot.hover(one.lines, (5, find_visible_row(one.lines, "row:b")))
         one.engine.put("c", "? make")
         await press(one)
         assert list(one.lines.line_keys[:3]) == ["row:a", "row:b", "row:c"]

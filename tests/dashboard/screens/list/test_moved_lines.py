@@ -18,6 +18,7 @@ from sot_tui.screens.widgets import lines as the_lines
 from sot_tui.screens.widgets.lines import LineList
 from tests.dashboard.input_ways import by_mouse_in_gate
 from tests.support.screens.fleets import DEAD_HOLDER_LOCK, ENTRIES, FREE_LOCK, FakeClient, agents, entry, fleet
+from tests.support.screens.real_engine import find_visible_row
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
@@ -44,7 +45,7 @@ async def test_click_clears_nothing_if_another_line_has_moved_under_the_pointer(
         await pilot.pause()
         lines = app.screen.query_one("#fleet", LineList)
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)  # however slow this machine is
-        aimed = lines.region.y + lines.get_visible_row_of_line_key("A-box" if how == "the order" else "B-box")
+        aimed = lines.region.y + find_visible_row(lines, "A-box" if how == "the order" else "B-box")
         if how == "a banner":
             await lay_out(pilot, client, lock=WEDGED)
         else:
@@ -70,7 +71,7 @@ async def test_click_counts_if_only_other_lines_have_moved(monkeypatch: pytest.M
         monkeypatch.setattr(the_lines, "CLICK_GRACE_SECS", 3600.0)
         young = {"Z-box": entry(at=5, state="idle")}
         await lay_out(pilot, client, registry_entries=agents(ENTRIES | DONE | young))
-        await pilot.click(offset=(10, lines.region.y + lines.get_visible_row_of_line_key("B-box")))
+        await pilot.click(offset=(10, lines.region.y + find_visible_row(lines, "B-box")))
         assert client.commands_of_type(MarkTurnSeen) == [MarkTurnSeen("B-box")]
 
 

@@ -21,7 +21,7 @@ from sot_tui.screens.mail.screen import MessagesScreen
 from sot_tui.screens.mail.unsent import DraftsScreen
 from tests.dashboard.input_ways import WAYS, by_keys_in_gate, by_mouse_in_gate
 from tests.support.screens.mail_fixtures import STALE, body, mail_to, wait_for_screen
-from tests.support.screens.real_engine import entry, joined_dashboard, put_entries
+from tests.support.screens.real_engine import entry, find_visible_row, joined_dashboard, put_entries
 from tests.support.screens.transports import either_transport
 from tests.support.sweeps import over_socket_in_gate
 
@@ -102,7 +102,7 @@ async def test_selection_moved_by_keys_stays_visible_and_marks_nothing_as_viewed
             await opened.pilot.press(key)
             at = range(len(lines.line_keys))[wanted if isinstance(wanted, int) else lines.size.height - 1]
             assert lines.selected_key == lines.line_keys[at], key
-            assert 0 <= lines.get_visible_row_of_line_key(lines.selected_key) < lines.size.height
+            assert 0 <= find_visible_row(lines, lines.selected_key) < lines.size.height
         assert all(entry(home, f"h{number:02}").get("done") for number in range(40))
 
 

@@ -9,6 +9,7 @@ from sot_tui.fleet.overview import AgentListSection
 from sot_tui.screens import show
 from sot_tui.screens.list import arranging
 from tests.support.screens.fleets import NOW
+from tests.support.screens.real_engine import find_visible_row
 from tests.support.screens.scenes import Scene, open_scene, press
 
 QUESTION = "Should anonymous calls keep sharing one bucket, or should they be refused with 401 from the next release?"
@@ -67,10 +68,10 @@ async def test_custom_name_takes_the_place_of_the_title():
 
 async def test_no_line_moves_when_an_activity_grows():
     async with open_scene(show_sessions(Scene({}), *DAY), (200, 60)) as opened:
-        before = [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys]
+        before = [find_visible_row(opened.lines, key) for key in opened.lines.line_keys]
         show_sessions(opened.engine, DAY[0], DAY[1]._replace(activity="Running " + "long " * 50), *DAY[2:])
         await opened.until(lambda: "Running long" in text_of(opened))
-        assert [opened.lines.get_visible_row_of_line_key(key) for key in opened.lines.line_keys] == before
+        assert [find_visible_row(opened.lines, key) for key in opened.lines.line_keys] == before
 
 
 def test_crowded_list_drops_an_old_answer_before_an_activity():

@@ -252,12 +252,12 @@ def test_snapshot_during_an_incomplete_frame_is_the_last_complete_one() -> None:
     terminal.feed(b"before\x1b[?2026h\x1b[2Jhalf", now=1.0)
     assert rows(terminal.snapshot(now=1.5)) == "before"
     assert terminal.is_in_synchronized_update(now=1.5)
-    revision = terminal.screen_revision
+    revision = terminal.snapshot(now=1.5).revision
     terminal.feed(b" and whole", now=1.6)
-    assert terminal.screen_revision == revision
+    assert terminal.snapshot(now=1.6).revision == revision
     terminal.feed(b"\x1b[?2026l", now=1.7)
     assert not terminal.is_in_synchronized_update(now=1.7)
-    assert terminal.screen_revision > revision
+    assert terminal.snapshot(now=1.7).revision > revision
     assert rows(terminal.snapshot(now=1.7)) == "      half and whole"
 
 
@@ -304,7 +304,6 @@ def test_revision_stays_if_the_same_is_drawn_again() -> None:
     before = terminal.snapshot(now=0.0)
     terminal.feed(b"\x1b[2J\x1b[H\x1b[mone\x1b[31mtwo", now=0.0)
     assert terminal.snapshot(now=0.0) is before
-    assert terminal.screen_revision == before.revision
 
 
 @pytest.mark.parametrize(
@@ -317,9 +316,9 @@ def test_revision_stays_if_the_same_is_drawn_again() -> None:
 )
 def test_revision_grows_when_anything_visible_changes(change: str) -> None:
     terminal = TerminalEmulator(COLUMNS, LINES)
-    before = terminal.screen_revision
+    before = terminal.snapshot(now=0.0).revision
     terminal.feed(change.encode(), now=0.0)
-    assert terminal.screen_revision > before
+    assert terminal.snapshot(now=0.0).revision > before
 
 
 # -- titles, status, answers ------------------------------------------------------------------------------------------
