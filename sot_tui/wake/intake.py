@@ -9,7 +9,7 @@ NOT_SHOWN = "it has not shown what was last typed"
 
 
 class InputIntake(NamedTuple):
-    """What a capsule knows of the last input. The defaults stand for an older capsule, which does not tell."""
+    """What a capsule knows of the last input."""
 
     is_reading: bool = True
     """False while the agent is suspended, or has given up its terminal, as it does for an editor."""

@@ -106,13 +106,6 @@ async def test_second_continue_is_not_queued_for_an_interrupted_turn(engine):
     assert engine.queued == ["continue"]
 
 
-async def test_agent_whose_own_timer_cannot_be_stopped_is_not_told_to_continue_twice(engine):
-    engine.prompts.plugins.get_route_for_pid = lambda _: SimpleNamespace(state={}, controls_turns=False)
-    engine.show_limit(-10, continues_at_reset=True)
-    await engine.run_command(ContinueStoppedAgents())
-    assert engine.route.sent == []
-
-
 @pytest.mark.parametrize(
     ("refusal", "queued", "sent"), [(None, [], ["continue"]), (None, ["task"], ["task"]), (REFUSED, [], [])]
 )

@@ -16,8 +16,10 @@ from sot_tui.engine.machines.remote_terminal import RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import SshDaemonConnection
 from sot_tui.engine.terminals import last_screen
 from sot_tui.engine.terminals.capsule.capsule_client import CapsuleUnreachable
+from sot_tui.engine.terminals.terminal_values import TerminalSnapshot
 from sot_tui.engine.window.window_client import CollectedReply, RequestNotSent
 from sot_tui.fleet.values.engine import EngineRole
+from sot_tui.wake.intake import TAKEN_IN
 from sot_tui.wake.terminal import TerminalEmulator
 from sot_tui.wire import client as wire
 from sot_tui.wire.machines import untrusted
@@ -208,7 +210,8 @@ async def feed_terminal(terminal, messages):
 
 def push_screen():
     fields = json.loads(encode_screen())
-    return {**fields, **fields.pop("parts")[0], "id": 0, "phase": "\x1b[2J", "lag": 0, "synchronizing": False}
+    state = TerminalSnapshot(None, "\x1b[2J", lag=0, synchronizing=False)._asdict() | {"intake": TAKEN_IN._asdict()}
+    return {**fields, **fields.pop("parts")[0], "id": 0, **state}
 
 
 async def test_escapes_and_file_links_are_removed_from_a_live_screen(link):

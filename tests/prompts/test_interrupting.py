@@ -21,7 +21,6 @@ while read -rsn1 key; do [ "$key" = $'\e' ] && printf 'Esc\e]7501;state=idle\a';
 
 
 def test_interrupt_sends_the_correction_and_holds_the_older_prompt(busy):
-    busy.extra = {"controlsTurns": True}
     busy.finish_turn()
     with ThreadPoolExecutor() as pool:
         pool.submit(busy.prompt, "the task")
@@ -37,9 +36,12 @@ def test_interrupt_sends_the_correction_and_holds_the_older_prompt(busy):
     assert busy.queue()["paused"] == "you stopped its turn"
 
 
-def test_interrupt_without_a_way_says_why_and_sends_no_correction(busy):
-    code, output = command(busy.id, "--interrupt", "the correction")
-    assert (code, "press Esc in its terminal" in output, busy.queue()["count"]) == (1, True, 0)
+def test_interrupt_without_a_way_says_why_and_sends_no_correction(start_session):
+    session = start_session(plugin=False)
+    session.set_status("busy")
+    until(lambda: session.queue()["count"] == 0)
+    code, output = command(session.id, "--interrupt", "the correction")
+    assert (code, "press Esc in its terminal" in output, session.queue()["count"]) == (1, True, 0)
 
 
 def test_interrupt_presses_esc_only_while_the_agent_works(machine):

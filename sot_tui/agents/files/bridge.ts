@@ -43,7 +43,7 @@ function currentStatus() {
 }
 
 function report($) {
-  void send($, { type: "state", instance, status: currentStatus(), refusing, interrupted, controlsTurns: true, turns: [lastTurn, lastUserTurn] });
+  void send($, { type: "state", instance, status: currentStatus(), refusing, interrupted, turns: [lastTurn, lastUserTurn] });
 }
 
 function settle($, id, result, reason = "") {

@@ -87,7 +87,7 @@ async function askServer($, name, input, env) {
   }
 }
 
-// Falls back to the hook's own command: the server exits when it is idle or outdated, and an older sot-tui has none.
+// Falls back to the hook's own command, since the server exits when it is idle or outdated.
 async function runHook($, { name, command }, input) {
   const [variables, hooksSwitch] = await Promise.all([$.process.hookEnv(), $.env.get("SOT_COMM_HOOKS")]);
   const { CLAUDE_PLUGIN_ROOT, CLAUDE_PLUGIN_DATA, ...env } = { ...variables, SOT_COMM_HOOKS: hooksSwitch ?? "" };

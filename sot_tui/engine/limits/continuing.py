@@ -136,13 +136,10 @@ class UsageLimitHandler:
             await escape_key.close_usage_limit_dialog(rows, row.id)
         now = self._core.home.clock.now()
         session = agent.evidence.session
-        plugin = self._prompts.plugins.get_route_for_pid(session.pid)
-        # An older plugin cannot cancel Claude Code's own timer, so our prompt lets that go first.
-        would_be_told_twice = plugin is not None and not plugin.controls_turns and agent.continues_by_itself(now)
         outcome = await self._prompts.send_continue(
             agent.id,
             Continuation(now, session.id) if agent.status(now).is_temporary_stop else None,
-            ignores_limit=not would_be_told_twice or agent.status(now).until > now,
+            ignores_limit=True,
             wait=True,
         )
         return CommandOutcome(outcome.succeeded, outcome.reason)

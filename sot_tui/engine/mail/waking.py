@@ -232,9 +232,9 @@ class WakeService:
         snapshot = await self._rows.screens.read_screen(self._row_ids[handle])
         if isinstance(snapshot, TerminalRequestRefused):
             return False
-        # Keys also come through the control socket and from older dashboards, which report no focus.
+        # Keys also come through the control socket, which reports no focus.
         is_typing = snapshot.person_s is not None and snapshot.person_s < policy.USER_TYPING_SECS
-        return snapshot.has_focus is False and not is_typing
+        return not snapshot.has_focus and not is_typing
 
     # -- one row -----------------------------------------------------------------------------------------------------
 

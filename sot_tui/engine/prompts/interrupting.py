@@ -111,14 +111,14 @@ class TurnInterrupter:
     def _choose_route(self, agent: AgentView) -> PluginRoute | ServerRoute | _EscapeKey:
         session = agent.session
         plugin = self._prompts.plugins.get_route_for_pid(session.pid) if session else None
-        if plugin and plugin.controls_turns:
+        if plugin:
             return plugin
         if session and session.channel == BY_SERVER and not (agent.row and session.maybe_left):
             return ServerRoute(self._core.get(create_session_watcher), session.id)
         if agent.row and agent.accepts_prompts:
             return _EscapeKey(self._core, agent, agent.row.id)
         if session and agent.accepts_prompts and catalog.get_agent_definition(session.agent).prompts_by == PLUGIN:
-            raise RefusedError("it runs without the current sot-tui plugin; press Esc in its terminal")
+            raise RefusedError("it runs without the sot-tui plugin; press Esc in its terminal")
         raise RefusedError("it can only be interrupted in its own terminal")
 
 

@@ -71,14 +71,6 @@ class PluginRoute:
         """
         return self.state.get("refusing") is True
 
-    @property
-    def controls_turns(self) -> bool:
-        """Whether the plugin can stop a turn, and cancel Claude Code's own continuation after a limit.
-
-        Older plugins can do neither.
-        """
-        return self.state.get("controlsTurns") is True
-
     async def interrupt(self) -> bool:
         """Stop the running turn, and return whether there was one. Raises RefusedError."""
         result = await self._send_to_plugin_and_await_result({"type": "interrupt", "id": os.urandom(8).hex()})
@@ -87,7 +79,7 @@ class PluginRoute:
         return result.status is DeliveryStatus.DELIVERED
 
     async def stop_task(self, task_id: str) -> None:
-        """End a sub-agent or a background command. An older plugin does nothing."""
+        """End a sub-agent or a background command."""
         await self._send_to_plugin_and_await_result({"type": "stop", "id": os.urandom(8).hex(), "text": task_id})
 
     async def take_restored_prompt(self) -> str:
@@ -127,7 +119,7 @@ class PluginRoute:
         return await self._send_to_plugin_and_await_result({"type": "prompt", "id": prompt.id, "text": text})
 
     async def list_commands(self) -> dict[str, str]:
-        """Return the session's slash commands and skills, with their descriptions. An older plugin lists none."""
+        """Return the session's slash commands and skills, with their descriptions."""
         with suppress(TimeoutError):
             async with asyncio.timeout(COMMANDS_SECS):
                 await self._send_to_plugin_and_await_result({"type": "commands", "id": os.urandom(8).hex()})

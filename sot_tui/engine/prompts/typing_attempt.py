@@ -217,8 +217,6 @@ class TypingAttempt:
         try:
             if client is None or await client.paste(text, by_user=False):
                 raise TypingAborted(DeliveryStatus.FAILED, "it did not read the whole prompt: check its input box")
-            snapshot = await client.fetch_screen_snapshot()
-            self._inputs = snapshot.inputs  # an older capsule counts a streamed paste as user input
         except CapsuleUnreachable as error:
             raise TypingAborted(DeliveryStatus.FAILED, "its terminal did not answer: check its input box") from error
 

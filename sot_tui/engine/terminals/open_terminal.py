@@ -32,12 +32,23 @@ async def open_terminal_viewer(
         return TerminalUnavailable(f"unknown workspace: {row_id}")
     folder = paths.row_folder(environ, row_id)
     try:
-        return await CapsuleClient.open(paths.capsule_socket_path(folder))
+        return await _connect_and_read_screen(paths.capsule_socket_path(folder))
     except CapsuleVersionMismatch as error:
         return TerminalUnavailable(f"{error.message}; this dashboard speaks another one")
     except CapsuleUnreachable as unreachable:
         reason = unreachable.message
     return await blocking(lambda: _read_last_screen_and_exit_status(disk, folder, reason))
+
+
+async def _connect_and_read_screen(path: str) -> CapsuleClient:
+    """Reading the screen here turns a terminal that cannot be shown into a reason, and not into endless reconnects."""
+    client = await CapsuleClient.open(path)
+    try:
+        await client.fetch_screen_snapshot()
+    except BaseException:
+        await client.close()
+        raise
+    return client
 
 
 def _read_last_screen_and_exit_status(disk: Disk, folder: str, reason: str) -> TerminalUnavailable:

@@ -239,7 +239,7 @@ class TerminalStateTracker:
             return
         self._start_tracking_outcomes(row, run)
         with suppress(CapsuleUnreachable):
-            sends_signals = await capsule.subscribe_to_status(partial(self._update_from_terminal_status, row, run))
+            await capsule.subscribe_to_status(partial(self._update_from_terminal_status, row, run))
             capsule.on_changed(run.needs_read.set)
             if (run.report.state and not run.outcomes) or not _needs_screen_read(row, run):
                 run.was_read.set()
@@ -247,13 +247,9 @@ class TerminalStateTracker:
                 await run.needs_read.wait()
                 run.needs_read.clear()
                 run.urgent.clear()
-                if sends_signals and not _needs_screen_read(row, run):
+                if not _needs_screen_read(row, run):
                     continue
                 snapshot = await capsule.fetch_screen_snapshot()
-                # An older capsule does not report the foreground program. In a shell, the sender may have exited long
-                # ago.
-                if not sends_signals and (row.command or row.agent != catalog.SHELL.key):
-                    self._update_from_terminal_status(row, run, snapshot.signs)
                 is_unsettled = self._update_from_screen(run, snapshot)
                 is_unsettled |= self._read_outcome(run, snapshot)
                 run.was_read.set()

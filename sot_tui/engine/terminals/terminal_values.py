@@ -76,12 +76,10 @@ class TerminalSnapshot(NamedTuple):
     """Seconds since the last such input; None if there was none."""
     signs: TerminalStatus = NO_TERMINAL_STATUS
     intake: InputIntake = TAKEN_IN
-    reflows: bool = False
-    """Whether narrowing the terminal keeps its text. One that release 0.6 or older started cuts its lines."""
     quiet_s: float = 0.0
-    """For how long there has been neither output nor a resize. 0 from an older capsule, which does not tell."""
-    has_focus: bool | None = None
-    """Whether the user is in this terminal in some window. None from an older capsule."""
+    """For how long there has been neither output nor a resize."""
+    has_focus: bool = False
+    """Whether the user is in this terminal in some window."""
 
 
 class ScrollbackPage(NamedTuple):
@@ -94,5 +92,5 @@ class ScrollbackPage(NamedTuple):
     start: int
     """The index of the first row in this page."""
     rows: tuple[tuple[Cell, ...], ...]
-    wrapped: tuple[int, ...] = ()
-    """Soft-wrap information for each row, as in `ScreenSnapshot.wrapped`; empty if unknown."""
+    wrapped: tuple[int, ...]
+    """Soft-wrap information for each row, as in `ScreenSnapshot.wrapped`."""

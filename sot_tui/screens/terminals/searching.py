@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import chain, count, repeat
+from itertools import count
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import SotError
@@ -16,8 +16,7 @@ if TYPE_CHECKING:
 
 
 def _number_rows(rows: Iterable[Sequence[Cell]], wrapped: Iterable[int], start: int) -> list[SearchedRow]:
-    """`wrapped` is empty for a terminal that an old release has started."""
-    return list(map(SearchedRow, count(start), rows, chain(wrapped, repeat(0))))
+    return list(map(SearchedRow, count(start), rows, wrapped, strict=False))
 
 
 class SearchableTerminalDisplay(TerminalDisplay):

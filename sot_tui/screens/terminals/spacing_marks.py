@@ -1,8 +1,8 @@
 """Finds room to draw the spacing marks that share a cell with their letter. No I/O.
 
-Codex counts no column for some vowel signs, and a terminal that release 0.6 or older started counts none for any. The
-user's terminal may need one. So each such mark gets a column, and the text after it moves right as far as the next gap.
-A row without enough gaps is drawn without the marks that do not fit.
+Codex counts no column for some vowel signs, but the user's terminal may need one. So each such mark gets a column, and
+the text after it moves right as far as the next gap. A row without enough gaps is drawn without the marks that do not
+fit.
 """
 
 from __future__ import annotations

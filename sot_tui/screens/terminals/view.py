@@ -39,8 +39,6 @@ _SHOW = "\x1b[?25h"
 _HIDE = "\x1b[?25l\x1b[0 q"
 _WORD_CLICKS = 2
 WHEEL_LINES = 3
-_TYPING_SECS = 2.5
-"""For this long after a key, somebody counts as typing in a terminal."""
 _SENDING: set[asyncio.Task[None]] = set()
 """Keeps the tasks that send input alive, since the event loop refers to them only weakly."""
 
@@ -60,11 +58,6 @@ class SlowInput(Protocol):
 
 _TerminalId = tuple[EngineClient, str]
 _Pending = deque[KeyPress | MouseInput | str | _ResizeRequest | SlowInput]
-
-
-def _limit_narrowing(columns: int, snapshot: TerminalSnapshot) -> int:
-    """A shell that an old release started keeps its width, since narrowing would cut its lines."""
-    return columns if snapshot.reflows else max(columns, snapshot.screen.columns)
 
 
 class TerminalView(SelectableTerminalView):
@@ -238,15 +231,8 @@ class TerminalView(SelectableTerminalView):
         self, viewer: TerminalViewer, size: tuple[int, int], owner: str, idle_secs: float | None
     ) -> None:
         with suppress(SotError):  # a closed terminal is reported elsewhere
-            snapshot = await viewer.fetch_screen_snapshot()
-            # A terminal of an old release does not refuse a watcher itself.
-            was_just_typed_in = snapshot.person_s is not None and snapshot.person_s < _TYPING_SECS
-            if self._is_typing or (snapshot.has_focus is None and was_just_typed_in):
-                return
-            columns, lines = size
-            if self._is_shell:
-                columns = _limit_narrowing(columns, snapshot)
-            await viewer.resize_if_last_used(columns, lines, owner, idle_secs)
+            if not self._is_typing:
+                await viewer.resize_if_last_used(*size, owner, idle_secs)
 
     def resize_for_typing(self, size: tuple[int, int], owner: str) -> None:
         """Queue a request to resize the agent's terminal to `size`. It is sent ahead of any keys typed later."""
@@ -309,7 +295,7 @@ class TerminalView(SelectableTerminalView):
         """Send the next item of the queue. Return why the terminal refused it, or "" if it was accepted."""
         item = pending.popleft()
         if isinstance(item, _ResizeRequest):
-            return await self._resize_without_loss(viewer, item)
+            return await viewer.resize(item.columns, item.lines, item.owner)
         if isinstance(item, MouseInput):
             return await viewer.send_mouse_event(item)
         if isinstance(item, str):
@@ -330,17 +316,6 @@ class TerminalView(SelectableTerminalView):
             return await item.send(viewer)
         finally:
             self._slow_senders -= 1
-
-    async def _resize_without_loss(self, viewer: TerminalViewer, request: _ResizeRequest) -> str:
-        columns = request.columns
-        if self._is_shell:
-            columns = _limit_narrowing(columns, self.snapshot or await viewer.fetch_screen_snapshot())
-        return await viewer.resize(columns, request.lines, request.owner)
-
-    @property
-    def _is_shell(self) -> bool:
-        """Whether the terminal has no agent, which would draw its text again after a resize."""
-        return self.row is not None and not self.row.is_agent
 
     # -- the mouse ---------------------------------------------------------------------------------------------------
 

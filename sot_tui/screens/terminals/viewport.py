@@ -83,8 +83,7 @@ def get_screen_row(screen: ScreenSnapshot, row: int) -> TerminalRow:
 
 
 def list_history_rows(page: ScrollbackPage) -> list[TerminalRow]:
-    """`page.wrapped` is empty for a terminal that an old release has started."""
-    return list(map(TerminalRow, page.rows, page.wrapped or [0] * len(page.rows), strict=False))
+    return list(map(TerminalRow, page.rows, page.wrapped, strict=True))
 
 
 def is_row_blank(cells: CellRow) -> bool:

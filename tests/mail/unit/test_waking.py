@@ -273,11 +273,10 @@ async def test_new_agent_at_an_address_is_told_of_mail_that_the_last_one_left_un
     [
         (box("half a thought") | {"has_focus": False}, True),
         (box("half a thought") | {"has_focus": True}, False),
-        (box("half a thought"), False),
         (box("half a thought") | {"has_focus": False, "person_s": 1.0}, False),
         (box(below="esc to interrupt") | {"has_focus": False}, False),
     ],
-    ids=["elsewhere", "in the terminal", "an older terminal", "typing through the socket", "a turn"],
+    ids=["elsewhere", "in the terminal", "typing through the socket", "a turn"],
 )
 async def test_wake_gives_way_to_the_hook_only_behind_the_draft_of_a_user_who_is_elsewhere(agent, screen, is_blocked):
     agent.screens = Terminal(screen)

@@ -13,7 +13,7 @@ from sot_tui.engine.client import PROMPT_CHARS, EditPrompt, InterruptTurn, SendP
 from sot_tui.engine.limits.hand_over_journal import AgentLaunch, HandOver, HandOverJournal
 from sot_tui.engine.prompts import commands, escape_key, keyboard, route
 from sot_tui.engine.prompts.dispatcher import GONE_SECS
-from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus, PromptReadiness
+from sot_tui.engine.prompts.route import DeliveryResult, DeliveryStatus
 from sot_tui.fleet.queue_file import (
     BY_USER,
     INTERRUPTED,
@@ -301,12 +301,8 @@ async def test_stop_does_not_report_success_while_a_prompt_is_still_being_sent(e
 
 
 @pytest.mark.parametrize("session", [SESSION, Session("codex", "thread", channel=BY_SERVER, maybe_left=True)])
-async def test_stop_presses_esc_if_the_plugin_is_old_or_the_thread_may_be_another(engine, escapes, session):
-    async def check_readiness():
-        return PromptReadiness()
-
-    plugin = SimpleNamespace(state={}, controls_turns=False, check_readiness=check_readiness)
-    engine.prompts.plugins.get_route_for_pid = lambda _: plugin
+async def test_stop_presses_esc_if_there_is_no_plugin_or_the_thread_may_be_another(engine, escapes, session):
+    engine.prompts.plugins.get_route_for_pid = lambda _: None
     engine.show(WORKING, session=session)
     await engine.run_command(InterruptTurn(API))
     assert escapes == ["api"]

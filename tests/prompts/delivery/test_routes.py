@@ -328,7 +328,6 @@ async def test_connection_from_an_unknown_or_already_connected_process_gets_no_p
     for pid in (0, SESSION.pid):
         await asyncio.wait_for(plugin.connections.serve_plugin_connection(pid, asyncio.StreamReader(), None), 1)
     assert plugin.connections.get_route_for_pid(SESSION.pid) is first
-    assert not first.controls_turns
 
 
 @pytest.mark.parametrize(

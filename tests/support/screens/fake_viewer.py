@@ -47,7 +47,7 @@ class FakeViewer:
         return CapsuleStatus(**{**fields, "sized_by": self.sized_by})  # type: ignore[arg-type]  # no other field is read
 
     async def fetch_screen_snapshot(self) -> TerminalSnapshot:
-        return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False, reflows=True)
+        return TerminalSnapshot(self.terminal.snapshot(0.0), "ready", self.lag, False)
 
     async def read_scrollback(self, start: int, count: int) -> ScrollbackPage:
         total = self.terminal.total_rows_scrolled_off

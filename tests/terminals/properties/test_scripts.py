@@ -136,7 +136,7 @@ def test_vowel_signs_have_their_columns_again_when_codex_has_ended():
     assert emulate(f"{CODEX_STARTS}{CODEX_ENDS}গান", 12).snapshot(0.0).cursor_x == 3
 
 
-def test_row_of_an_older_terminal_process_is_drawn_with_its_vowel_signs():
+def test_vowel_signs_without_a_column_are_drawn():
     row = (Cell("कि"), Cell("ता"), Cell("ब"), BLANK, BLANK, BLANK, Cell("|"))
     strip = render_row(row, 7, None, [StyledColumnRange(1, 2, Style(reverse=True))])
     assert strip.text == "किताब |"

@@ -152,24 +152,6 @@ async def test_low_pane_shortens_a_wide_gap_and_leaves_other_blank_lines(gap, bl
         await one.until(lambda: "top\n" + "\n" * blank_rows + "box" in one.nav.pane.view.visible_text)
 
 
-async def test_shell_of_an_old_release_is_not_narrowed_and_its_cursor_stays_in_sight():
-    scene = wide_scene(LONG_LINE)
-    scene.make_peers("api")
-    viewer = scene.viewers["api"]
-    fetch = viewer.fetch_screen_snapshot
-
-    async def fetch_as_released():
-        return (await fetch())._replace(reflows=False)
-
-    viewer.fetch_screen_snapshot = fetch_as_released
-    async with open_scene(scene) as one:
-        one.nav.go_to("row:api")
-        await settle(one)
-        await settle(one, "enter", "x")
-        assert (typed(one, "api"), viewer.resizes) == ("x", [])
-        assert "port 18771" in one.screen_text()
-
-
 async def test_keys_move_the_divider_within_limits_and_it_is_remembered():
     async with open_scene(THREE) as one:
         await press(one, "greater_than_sign")

@@ -139,9 +139,13 @@ async def open_terminal(context: OpContext, request: OpRequest) -> OpReply:
             "opening a terminal", window_ops.identify_command_sender(peer), str(refusal.payload["error"])
         )
         return refusal
+    viewer = await context.client.open_viewer(row)
+    if isinstance(viewer, TerminalUnavailable):
+        return await _describe_stopped_terminal(context, peer, viewer)
+    await viewer.close()  # the relay passes lines on unparsed, so it needs a connection of its own
     streams = await _connect_to_terminal(context, row)
     if streams is None:
-        return await _describe_stopped_terminal(context, peer, row)
+        return await _describe_stopped_terminal(context, peer, TerminalUnavailable("it has just stopped"))
     reader, writer = streams
     if channel in peer.terminals or len(peer.terminals) >= CHANNELS_LIMIT:
         writer.close()
@@ -189,11 +193,7 @@ async def _connect_to_terminal(
     return reader, writer
 
 
-async def _describe_stopped_terminal(context: OpContext, peer: PeerConnection, row: str) -> OpReply:
-    stopped = await context.client.open_viewer(row)
-    if not isinstance(stopped, TerminalUnavailable):  # it has come up since the first attempt
-        await stopped.close()
-        stopped = TerminalUnavailable("it is starting")
+async def _describe_stopped_terminal(context: OpContext, peer: PeerConnection, stopped: TerminalUnavailable) -> OpReply:
     screen = await context.in_thread(last_screen.serialize_screen, stopped.screen) if stopped.screen else ""
     return OpReply(
         {

@@ -42,6 +42,8 @@ PASTE_WAIT_SECS = 5.0
 """A paste is abandoned if the agent reads none of it for this long. Shorter than the capsule's own timeout."""
 PASTE_PAUSE_SECS = 0.01
 
+OUTDATED = "an older release of sot-tui started this terminal. Its agent works on; to see it, end it and run it again"
+
 _OUTGOING_LIMIT = 1 << 22
 STILL_SECS = 0.3
 """How long the screen must be unchanged before Enter is sent after typed text (docs/reference/socket.md)."""
@@ -156,27 +158,23 @@ class CapsuleClient:
 
     def _decode_snapshot(self, parts: list[dict[str, Any]]) -> TerminalSnapshot:
         first = parts[0]
+        if "has_focus" not in first:
+            # The connection stays open, so that the agent still counts as running and can be stopped.
+            raise CapsuleUnreachable(OUTDATED)
         try:
-            screen = self._merge_changed_screen_rows(first, parts)
-            user_idle_s = first.get("person_s")
-            if "signs" in first:
-                status = terminal_status.terminal_status_from_json(first["signs"])
-            else:  # an older capsule
-                status = terminal_status.terminal_status_from_screen(screen.status, screen.title)
-            intake = first.get("intake", {})
+            user_idle_s = first["person_s"]
             return TerminalSnapshot(
-                screen=screen,
+                screen=self._merge_changed_screen_rows(first, parts),
                 phase=str(first["phase"]),
                 lag=int(first["lag"]),
                 synchronizing=bool(first["synchronizing"]),
-                queued=int(first.get("queued", 0)),
-                inputs=int(first.get("inputs", 0)),
+                queued=int(first["queued"]),
+                inputs=int(first["inputs"]),
                 person_s=None if user_idle_s is None else float(user_idle_s),
-                signs=status,
-                intake=InputIntake(**{name: intake[name] for name in InputIntake._fields if name in intake}),
-                reflows=first.get("reflows") is True,
-                quiet_s=float(first.get("quiet_s", 0.0)),
-                has_focus=bool(first["has_focus"]) if "has_focus" in first else None,
+                signs=terminal_status.terminal_status_from_json(first["signs"]),
+                intake=InputIntake(*(first["intake"][name] for name in InputIntake._fields)),
+                quiet_s=float(first["quiet_s"]),
+                has_focus=bool(first["has_focus"]),
             )
         except (LookupError, TypeError, ValueError, capsule_protocol.MalformedCapsuleMessage) as error:
             raise self._abort_connection(f"a screen that cannot be read: {error}") from error
@@ -205,27 +203,20 @@ class CapsuleClient:
             self._write_request("watch")
 
     def on_copied(self, callback: Callable[[str], None]) -> None:
-        """Register a callback for text that the program copies to the clipboard.
-
-        Older capsules report none.
-        """
+        """Register a callback for text that the program copies to the clipboard."""
         self._on_copied = callback
         with suppress(CapsuleUnreachable):
             self._write_request("copies")
 
     def report_focus(self, *, has_focus: bool) -> None:
-        """Tell the capsule whether the user is in its terminal in this window. Older capsules ignore it."""
+        """Tell the capsule whether the user is in its terminal in this window."""
         with suppress(CapsuleUnreachable):
             self._write_request("focus", has_focus=has_focus)
 
-    async def subscribe_to_status(self, callback: Callable[[terminal_status.TerminalStatus], None]) -> bool:
-        """Call `callback` with the foreground program's status, now and on each change.
-
-        Returns False if the capsule is too old to support this.
-        """
+    async def subscribe_to_status(self, callback: Callable[[terminal_status.TerminalStatus], None]) -> None:
+        """Call `callback` with the foreground program's status, now and on each change."""
         self._on_status = callback
-        error = await self._send_command("follow")
-        return not error
+        await self._send_command("follow")
 
     async def mark_status_viewed(self) -> None:
         """Tell the capsule that the user has seen the agent's latest status report."""
@@ -309,13 +300,13 @@ class CapsuleClient:
     async def resize_if_last_used(self, columns: int, lines: int, who: str, idle_secs: float | None) -> None:
         """Resize a watched terminal, unless another window has had a key since or types in it.
 
-        `idle_secs` is the time since this window's last key, if it has had one. Older capsules check nothing.
+        `idle_secs` is the time since this window's last key, if it has had one.
         """
         idle_ms = None if idle_secs is None else round(idle_secs * 1000)
         await self._send_command("resize", cols=columns, lines=lines, who=who, watching=True, idle_ms=idle_ms)
 
     async def set_colours(self, colours: DefaultColours) -> None:
-        """Set the colours that the terminal reports. An older capsule refuses, and goes on reporting dark ones."""
+        """Set the colours that the terminal reports."""
         await self._send_command("colours", **colours._asdict())
 
     async def request_agent_stop(self, reason: str) -> str:

@@ -1,13 +1,13 @@
 """The message format between the engine and a capsule.
 
 The protocol is private. It is versioned because a capsule outlives the engine that started it; this is version 1, sent
-in the `lane` field. Each message is one line of compact, strictly parsed JSON of at most 1 MiB. A response repeats its
-request's id; events have no id.
+in the `lane` field. For the same reason it may only grow, and a client must do without whatever is added. Each message
+is one line of compact, strictly parsed JSON of at most 1 MiB. A response repeats its request's id; events have no id.
 
 Screen rows are encoded losslessly as runs of cells with the same style. A run is `[style, text]` if every cell is one
 character, `[style, [cells]]` otherwise, and `[style, n]` for n spaces. `style` is an index into the message's style
-table, `looks`. Hyperlinks are in a separate table with the same indexes, which older readers ignore. The functions are
-pure. The capsule imports this module, so it must stay fast to import.
+table, `looks`. Hyperlinks are in a separate table with the same indexes. The functions are pure. The capsule imports
+this module, so it must stay fast to import.
 """
 
 from __future__ import annotations
@@ -193,7 +193,7 @@ def encode_line_wraps(rows: Iterable[tuple[int, int]]) -> dict[str, object]:
 def decode_line_wraps(message: Mapping[str, Any], numbers: Iterable[int], columns: int) -> tuple[int, ...]:
     """Return the cell count at which each given screen row wraps, or 0 if it does not wrap.
 
-    Older capsules send no wrap information. Raises MalformedCapsuleMessage.
+    Raises MalformedCapsuleMessage.
     """
     wrapped = message.get("wrapped", {})
     if not isinstance(wrapped, dict):

@@ -240,7 +240,7 @@ class CapsuleRequestHandler:
         response: dict[str, object] = {
             **encode_screen_metadata(screen),
             "input_row": screen.input_row,
-            "reflows": True,
+            "reflows": True,  # unused, but the protocol may only grow
             "phase": run.lifecycle_phase,
             "lag": run.emulation.lag,
             "synchronizing": run.is_mid_frame(),

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def name_running_command(signs: TerminalStatus) -> str:
-    """Return what a shell runs, or "" if it is idle. After `exec`, or from an older capsule, that is only a name."""
+    """Return what a shell runs, or "" if it is idle. After `exec`, that is only a name."""
     if signs.command or signs.at_prompt:
         return signs.command
     return signs.program

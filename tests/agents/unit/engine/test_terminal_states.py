@@ -43,13 +43,12 @@ def report(state, says="", since=0, **fields):
 class Terminal(KnowsBuiltInAgents):
     """Stands in for the manager of one terminal, and for that terminal's capsule. Its screen is a dialog or None."""
 
-    def __init__(self, monkeypatch, row=ROW, *, sends_signals=True):
+    def __init__(self, monkeypatch, row=ROW):
         monkeypatch.setattr(dialog, "detect_dialog", lambda screen: screen)
         monkeypatch.setattr(row_evidence, "read_screen_lines", lambda _: ())
         self.rows = [row]
         self.has_finished_startup_checks = True
         self.hidden_ids = set()
-        self._sends_signals = sends_signals
         self.capsules = self.addresses = self
         self.closed = asyncio.Event()
         self.snapshot = TerminalSnapshot(None, "ready", 0, synchronizing=False)
@@ -62,7 +61,6 @@ class Terminal(KnowsBuiltInAgents):
 
     async def subscribe_to_status(self, callback):
         self.send_signs = callback
-        return self._sends_signals
 
     async def fetch_screen_snapshot(self):
         return self.snapshot
@@ -136,12 +134,6 @@ async def test_old_dialog_text_is_dropped_when_the_agent_reports_another_dialog(
     await terminal.draw(ANOTHER, 0.01, lag=5)
     await terminal.tell("blocked", "second")
     assert terminal.shown.screen_report.summary == ""
-
-
-async def test_report_left_in_the_shell_of_an_old_capsule_is_ignored(scene, monkeypatch):
-    terminal = await track(scene, monkeypatch, replace(ROW, agent="none"), sends_signals=False)
-    await terminal.draw(None, signs=TerminalStatus(report("blocked")))
-    assert terminal.shown.report.state == ""
 
 
 async def test_turn_counts_as_cut_off_if_its_agent_is_killed_or_restarted(scene, monkeypatch):

@@ -194,6 +194,10 @@ async def test_no_session_is_called_answerable_if_phone_answers_do_not_work(ops,
 
 
 async def test_terminal_is_not_relayed_if_its_id_is_a_path_or_its_channel_is_taken(ops):
+    async def open_viewer(_row):
+        return SimpleNamespace(close=lambda: asyncio.sleep(0))
+
+    ops.engine.open_viewer = open_viewer
     folder = paths.row_folder(os.environ, "api")
     paths.make_folder(ops.home.disk, folder)
     with socket.socket(socket.AF_UNIX) as capsule:

@@ -64,7 +64,7 @@ async def connect():
         ("fetch_terminal_status", None, "may still arrive"),
         ("fetch_terminal_status", {"error": "broken"}, "broken"),
         ("fetch_terminal_status", {}, "a status without"),
-        ("fetch_screen_snapshot", {"cols": 1, "lines": 1}, "a screen that cannot be read"),
+        ("fetch_screen_snapshot", {"cols": 1, "lines": 1, "has_focus": False}, "a screen that cannot be read"),
         ("mark_status_viewed", b"nonsense\n", "cannot be read"),
         ("mark_status_viewed", b'{"id": 1} ', "has closed"),
     ],
@@ -75,6 +75,14 @@ async def test_unusable_reply_closes_the_connection(connect, method, reply, reas
         with pytest.raises(CapsuleUnreachable, match=reason):
             await getattr(client, method)()
     assert len(requests) == 1
+
+
+async def test_outdated_capsule_shows_no_screen_but_can_still_be_stopped(connect):
+    client, requests = connect({"cols": 1, "lines": 1})
+    with pytest.raises(CapsuleUnreachable, match="end it and run it again"):
+        await client.fetch_screen_snapshot()
+    assert await client.request_agent_stop("ended by the user") == ""
+    assert [request["op"] for request in requests] == ["snapshot", "end"]
 
 
 async def test_all_parts_of_the_scrollback_are_read_and_checked(connect):

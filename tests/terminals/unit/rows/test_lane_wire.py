@@ -89,7 +89,7 @@ def test_wrap_flags_survive_a_round_trip_and_absent_means_none() -> None:
     assert capsule_protocol.decode_line(capsule_protocol.encode_line(said)[:-1]) == {"wrapped": {"1": 40, "2": 39}}
     assert capsule_protocol.decode_line_wraps(said, range(4), 40) == (0, 40, 39, 0)
     assert capsule_protocol.encode_line_wraps(enumerate((0, 0))) == {}
-    assert capsule_protocol.decode_line_wraps({}, range(2), 40) == (0, 0)  # an older capsule
+    assert capsule_protocol.decode_line_wraps({}, range(2), 40) == (0, 0)
 
 
 @pytest.mark.parametrize("said", [[1], "1", {"1": 41}, {"1": -1}, {"1": True}, {"1": "4"}])
