@@ -144,7 +144,7 @@ def main(argv: list[str] | None = None) -> int:
     args = [*implied, *sys.argv[1:]]
     _, command = _split_machine_option(args)
     if command in ([], [READ_ONLY]):
-        return _run_command_and_report_errors(args)  # the dashboard is long-running, and stops its own threads
+        return _run_dashboard_and_report_errors(args)  # it is long-running, and stops its own threads
     gc.disable()
     is_script = bool(os.environ.pop(_SCRIPT_VARIABLE, "") or implied)
     if command[0] in VERBS and not is_script:
@@ -156,6 +156,16 @@ def main(argv: list[str] | None = None) -> int:
         with suppress(AttributeError, OSError, ValueError):  # closed or missing
             stream.flush()
     os._exit(code)
+
+
+def _run_dashboard_and_report_errors(args: list[str]) -> int:
+    try:
+        return _run_command_and_report_errors(args)
+    finally:
+        if os.name != "nt":
+            from sot_tui.setup import raw_terminal
+
+            raw_terminal.restore()  # after a restart with a new build that has failed
 
 
 def _subcommand_from_program_name(program: str) -> list[str]:

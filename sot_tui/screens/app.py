@@ -103,6 +103,11 @@ class SotApp(PatchedApp):
         self.connections: MachineConnections | None = None
         self.cancel_waiting: Callable[[], None] = lambda: None
         """Ends the commands that wait for an engine which does not answer."""
+        self.last_input_at = 0.0
+        """Monotonic time of the last key, paste or mouse event."""
+        self.ignores_input = False
+        """Set while the dashboard restarts with a new build."""
+        self.last_ignored_key_at: float | None = None
         self.is_exiting = asyncio.Event()
         """Set once the screen is gone, while the drafts are still being saved."""
         if signs is not None:
@@ -279,6 +284,11 @@ class SotApp(PatchedApp):
         is_new_input = isinstance(event, InputEvent | Paste) and not event.is_forwarded
         if not is_new_input:
             await super().on_event(event)
+            return
+        self.last_input_at = monotonic()
+        if self.ignores_input:
+            if isinstance(event, Key | Paste):
+                self.last_ignored_key_at = self.last_input_at
         elif not self.screen_stack:
             return  # the input arrived while the dashboard was closing
         elif self._may_skip_queue(event):

@@ -2,6 +2,7 @@
 
 Only this module creates the connection to the engine. The engine and every screen but the agent list are loaded after
 the first frame. SIGTERM, SIGHUP and SIGINT restore the terminal and end the app. A crash is raised from `main`.
+After an upgrade, the process becomes the new build instead of exiting (`screens/upgrade/`).
 """
 
 from __future__ import annotations
@@ -15,19 +16,27 @@ import sys
 import threading
 import warnings
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from sot_tui.base import config as settings, crash_log
+from sot_tui.base.errors import RefusedError, describe_error
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome, get_current_comm_home
-from sot_tui.engine.window.connection import EngineConnection
+from sot_tui.engine.window.connection import EngineConnection, take_over_from_previous_build
 from sot_tui.fleet.user_marks import UserMarks, UserPreferencesFile
 from sot_tui.screens import opener
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.glyphs import AsciiFilter
+from sot_tui.screens.internals.app import get_terminal_driver
 from sot_tui.screens.live_settings import LiveSettings
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminals.window_colours import ColourReporter
+from sot_tui.screens.upgrade import restart
+from sot_tui.setup import raw_terminal
 from sot_tui.setup.terminal_locale import is_utf8_locale
+
+if TYPE_CHECKING:
+    from sot_tui.screens.upgrade.place import UserPlace
 
 _SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 """Signals that close the dashboard. While it runs, Ctrl+C is an ordinary key."""
@@ -54,10 +63,14 @@ def main(*, readonly: bool = False, on: str = "") -> int:
         os.environ.pop("LINES", None)
     redirect_python_warnings_to_log()
     sys.setswitchinterval(_SWITCH_SECS)
-    return asyncio.run(_run_dashboard(readonly=readonly, on=on))
+    place = restart.take_place_from_environment()
+    if place is not None:
+        take_over_from_previous_build()
+    return asyncio.run(_run_dashboard(place, readonly=readonly, on=on))
 
 
-async def _run_dashboard(*, readonly: bool, on: str) -> int:
+async def _run_dashboard(place: UserPlace | None, *, readonly: bool, on: str) -> int:
+    """`place` is where the user was before a restart."""
     home = get_current_comm_home()
     settings_file = settings.SettingsFile(os.environ)
     config = settings_file.config
@@ -68,6 +81,7 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
 
     app = _create_app(connection, config, picked_theme)
     app.cancel_waiting = connection.cancel_waiting
+    app.ignores_input = place is not None
     app.dashboard.marks = marks
     app.dashboard.marks_file = marks_file
     app.dashboard.configured_theme = config.get_str("theme")
@@ -92,14 +106,47 @@ async def _run_dashboard(*, readonly: bool, on: str) -> int:
     watch_terminal = asyncio.create_task(_exit_when_terminal_closes(app, connection))
     explain_exit = asyncio.create_task(_explain_slow_exit(app, connection))
     report_colours = asyncio.create_task(ColourReporter(app, app.dashboard.machines).run(after=app.shown))
+    follow_upgrades = asyncio.create_task(_follow_upgrades(app, connection, place, after=load_engine))
+    tasks = (explain_exit, report_colours, watch_terminal, reload_settings, follow_upgrades, load_engine, sync_machines)
     try:
         await app.run_async(mouse=config.get_bool("mouse"))
     finally:
-        for task in (explain_exit, report_colours, watch_terminal, reload_settings, load_engine, sync_machines):
+        for task in tasks:
             task.cancel()
+        if app.crash is not None:
+            connection.is_restarting = False
         await asyncio.wait([sync_machines])
-        await connection.close()
+        try:
+            await connection.close()
+        finally:
+            if driver := get_terminal_driver(app):
+                raw_terminal.leave_raw(driver.flags_before_raw_mode)
+    if connection.is_restarting and (place := follow_upgrades.result()) is not None:
+        _exec_new_build(connection, place)
     return _report_exit(app, connection)
+
+
+async def _follow_upgrades(
+    app: SotApp, connection: EngineConnection, previous_place: UserPlace | None, *, after: asyncio.Task[None]
+) -> UserPlace | None:
+    """Finish the last restart, if there was one. Then close the app for the next, and return the user's place."""
+    if previous_place is not None:
+        await app.shown.wait()
+        await restart.return_to_place(app, previous_place)
+    await asyncio.wait([after])
+    place = await restart.close_for_new_build(app, connection.wait_for_new_build)
+    connection.is_restarting = place is not None
+    return place
+
+
+def _exec_new_build(connection: EngineConnection, place: UserPlace) -> None:
+    try:
+        connection.exec_new_build(restart.encode_place_as_environment(place))
+    except OSError as error:
+        raise RefusedError(
+            f"the new version could not be started ({describe_error(error)}). "
+            "Agents keep running, but tasks and prompts may wait until you run sot-tui again"
+        ) from error
 
 
 def _get_picked_theme(marks: UserMarks, config: settings.Config) -> str:
@@ -129,6 +176,7 @@ def _report_exit(app: SotApp, connection: EngineConnection) -> int:
 
 
 def _exit_without_waiting(app: SotApp, connection: EngineConnection) -> None:
+    connection.is_restarting = False
     connection.cancel_waiting(for_good=True)
     app.exit()
 

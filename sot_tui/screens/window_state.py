@@ -392,7 +392,7 @@ class MachineState:
         """Tell the engine that the user has seen an agent's result, if it has an unseen one."""
         if not agent.has_unseen_result(self.now()):
             return CommandOutcome(succeeded=True)
-        return await self.client.run_command(MarkTurnSeen(agent.wire_key))  # released engines do not take the id
+        return await self.client.run_command(MarkTurnSeen(agent.wire_key))
 
     async def set_snoozed(self, agent: AgentView, *, snoozed: bool) -> CommandOutcome:
         return await self.client.run_command(SnoozeWaitingAgent(agent.wire_key, snoozed))

@@ -20,7 +20,9 @@ from sot_tui.wire.daemon_lock import HeldDaemonLock
 if TYPE_CHECKING:
     from collections.abc import Mapping, MutableMapping
 
+    from sot_tui.base.clock import Clock
     from sot_tui.engine.service import Engine
+    from sot_tui.fleet.values.fleet import Fleet
 
 CHECK_WAIT_SECS = 600.0
 """How long checks and reviews may delay the switch. On a busy night one always runs, and they can be repeated."""
@@ -44,26 +46,29 @@ class KeptLocks(NamedTuple):
                 os.set_inheritable(descriptor, inheritable)
 
 
+class SwitchRule:
+    """Decides whether stopping an engine would cut work short. It also applies to the engine inside a dashboard."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._deadline: float | None = None
+        """When checks and reviews stop counting. The first call of `allows_switch` sets it."""
+
+    def allows_switch(self, fleet: Fleet, *, is_checking_base: bool = False) -> bool:
+        self._deadline = self._deadline or self._clock.monotonic() + CHECK_WAIT_SECS
+        if any(merge.state is MergeState.RUNNING for merge in fleet.merges.values()):
+            return False
+        is_checking = is_checking_base or any(check.state is CheckState.CHECKING for check in fleet.checks.values())
+        is_reviewing = any(review.state == RUNNING for review in fleet.reviews.values())
+        return not (is_checking or is_reviewing) or self._clock.monotonic() >= self._deadline
+
+
 async def wait_for_moment_to_switch(engine: Engine) -> str:
     """Return the version of a newly installed build, once stopping the engine would cut no work short."""
-    clock = engine.core.home.clock
-    deadline: float | None = None
-
-    def can_restart() -> bool:
-        nonlocal deadline
-        deadline = deadline or clock.monotonic() + CHECK_WAIT_SECS
-        if any(merge.state is MergeState.RUNNING for merge in engine.fleet.merges.values()):
-            return False
-        return not _is_checking_or_reviewing(engine) or clock.monotonic() >= deadline
-
-    return await installed_build.wait_for_new_build(can_restart)
-
-
-def _is_checking_or_reviewing(engine: Engine) -> bool:
-    return (
-        engine.core.get(BaseTrials).is_running
-        or any(check.state is CheckState.CHECKING for check in engine.fleet.checks.values())
-        or any(review.state == RUNNING for review in engine.fleet.reviews.values())
+    rule = SwitchRule(engine.core.home.clock)
+    trials = engine.core.get(BaseTrials)
+    return await installed_build.wait_for_new_build(
+        lambda: rule.allows_switch(engine.fleet, is_checking_base=trials.is_running)
     )
 
 

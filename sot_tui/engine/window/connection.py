@@ -8,11 +8,12 @@ results and fleets. Use an `EngineConnection` from the UI loop only.
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, NoReturn, Self
 
-from sot_tui.base import config
+from sot_tui.base import about, config, start_lock
 from sot_tui.base.errors import RefusedError
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.steady_loop import SteadyEventLoop
@@ -25,9 +26,7 @@ if TYPE_CHECKING:
 
     from sot_tui.comm.home import CommHome
     from sot_tui.engine.client import Command, TerminalUnavailable, TerminalViewer
-    from sot_tui.engine.service import Engine
-    from sot_tui.engine.window.host_or_client import EngineProvider
-    from sot_tui.engine.window.socket_client import EngineSocketClient
+    from sot_tui.engine.window.host_or_client import EngineProvider, Transport
 
 
 CLOSE_SECS = 25.0
@@ -37,6 +36,19 @@ REFRESH_SECS = 1.0
 """The fleet is also copied this often, because its "last read" times change without a notification."""
 
 _NO_ENGINE = "no background service runs"
+_START_LOCK_VARIABLE = "SOT_TUI_START_LOCK"
+"""The descriptor of the start lock, which a restarting dashboard holds so that commands wait for its engine."""
+
+
+def take_over_from_previous_build() -> None:
+    """In a dashboard that has restarted, adopt what the process still has. Call it before starting any program."""
+    from sot_tui.engine.daemon import installed_build  # noqa: PLC0415  (not needed for an ordinary first frame)
+
+    installed_build.reap_inherited_children()
+    with suppress(KeyError, ValueError, OSError):
+        descriptor = int(os.environ.pop(_START_LOCK_VARIABLE))
+        os.set_inheritable(descriptor, False)
+        start_lock.adopt(descriptor)
 
 
 class EngineConnection:
@@ -68,6 +80,9 @@ class EngineConnection:
         """The message to print after `close`, such as whether the user's agents keep running."""
         self.upgrade_news: str | None = None
         """After `wait_ready`: what was done about an older daemon, if there was one."""
+        self.is_restarting = False
+        """Set this before `close` if `exec_new_build` follows. No daemon is then started in this engine's place."""
+        self._start_lock: int | None = None
         self.ended: asyncio.Future[None] | None = None
         """After `start`: done when the connection was closed, or its engine has crashed."""
         self._ui_loop = asyncio.get_running_loop()
@@ -77,7 +92,7 @@ class EngineConnection:
         self._closed = False
         self._preview: Fleet | None = None
         # Written by the engine thread, read by both.
-        self._transport: Engine | EngineSocketClient | None = None
+        self._transport: Transport | None = None
         """The current engine, or the client of another process's. The UI thread may use only its `fleet`."""
         self._provider: EngineProvider | None = None
         self._waiting_for = ""
@@ -159,6 +174,9 @@ class EngineConnection:
             self._loop.close()
             self._pool.close()
             return
+        if self.is_restarting and self._provider:
+            self._provider.is_restarting = True
+            self._start_lock = None if self._readonly else start_lock.try_acquire(self._environ)
         self._loop.call_soon_threadsafe(self._closing.set)
         if self._refresh_timer is not None:
             self._refresh_timer.cancel()
@@ -170,6 +188,38 @@ class EngineConnection:
             self._loop.call_soon_threadsafe(self._released.set)
             await self._pool.run(lambda: self._thread.join(_JOIN_SECS))
             self.ended.result()
+
+    async def wait_for_new_build(self, can_close: Callable[[], bool]) -> None:
+        """Return once a new build is installed, the engine lets this dashboard move to it, and `can_close()`."""
+        from sot_tui.engine.daemon import build_switch, installed_build  # noqa: PLC0415  (loaded with the engine)
+        from sot_tui.engine.service import Engine  # noqa: PLC0415  (as above)
+
+        rule = build_switch.SwitchRule(self._home.clock)
+
+        def can_restart() -> bool:
+            transport = self._find_answering_transport()
+            if transport is None or self._is_window_of_engine_that_moves_first(transport):
+                return False
+            hosts_engine = isinstance(transport, Engine) and transport.fleet.is_host
+            return (not hosts_engine or rule.allows_switch(transport.fleet)) and can_close()
+
+        await installed_build.wait_for_new_build(can_restart)
+
+    def _is_window_of_engine_that_moves_first(self, transport: Transport) -> bool:
+        """A window that moved before its engine would be read-only until that follows, which can take minutes."""
+        from sot_tui.engine.window.socket_client import EngineSocketClient  # noqa: PLC0415  (loaded with the engine)
+
+        return isinstance(transport, EngineSocketClient) and transport.engine_installation == about.INSTALLATION
+
+    def exec_new_build(self, variables: Mapping[str, str]) -> NoReturn:
+        """After `close`, replace this process with the installed build, adding to its environment. Raises OSError."""
+        from sot_tui.engine.daemon import installed_build  # noqa: PLC0415  (loaded with the engine)
+
+        environ = {**self._environ, **variables}
+        if self._start_lock is not None:
+            os.set_inheritable(self._start_lock, True)
+            environ[_START_LOCK_VARIABLE] = str(self._start_lock)
+        installed_build.exec_installed_build(environ)
 
     async def __aenter__(self) -> Self:
         """Start the engine thread, and wait until an engine is available."""
@@ -262,7 +312,7 @@ class EngineConnection:
             self._release_held_commands(_NO_ENGINE)
             self._settled.set()
 
-    def _set_transport(self, transport: Engine | EngineSocketClient | None) -> None:
+    def _set_transport(self, transport: Transport | None) -> None:
         """Switch to another engine connection, `transport`, for all further commands.
 
         With None, commands wait for the next connection, and the last known state stays on screen.
@@ -289,7 +339,7 @@ class EngineConnection:
         elif not self._may_wait:
             self._cancel_waiting_commands(for_good=True)
 
-    def _find_answering_transport(self) -> Engine | EngineSocketClient | None:
+    def _find_answering_transport(self) -> Transport | None:
         transport = self._transport
         return transport if transport and self._is_connected and not transport.fleet.waiting_for else None
 

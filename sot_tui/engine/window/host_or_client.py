@@ -5,8 +5,8 @@ to take the lock at once, and those that fail connect to the winner. This runs o
 take over even while its terminal is blocked.
 
 A dashboard waits for an engine that is slow or suspended, and says so. It may also be unable to connect, because the
-engine uses another mail folder or has an incompatible version. It then runs a read-only engine of its own, shows the
-reason, and keeps retrying.
+engine uses another mail folder or is of another build. It then runs a read-only engine of its own, shows the reason,
+and keeps retrying. If the engine has only moved to a new build first, the dashboard waits to follow it (`outdated.py`).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import os
 from contextlib import asynccontextmanager, closing
 from typing import TYPE_CHECKING
 
-from sot_tui.base import processes, start_lock
+from sot_tui.base import about, processes, start_lock
 from sot_tui.caller import ancestry
 from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import EngineWriteLock, get_read_only_reason
@@ -24,6 +24,7 @@ from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_any_event, wait_for_event
 from sot_tui.engine.window import socket_client
+from sot_tui.engine.window.outdated import OutdatedClient
 from sot_tui.engine.window.socket_client import EngineConnectFailure, EngineSocketClient
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.wire import daemon_lock, waiting
@@ -43,6 +44,8 @@ RECONNECT_SECS = 1.0
 LOAD_SECS = 3.0
 """How long a closing dashboard waits for an engine that has just started, to learn whether a daemon is needed."""
 
+type Transport = Engine | EngineSocketClient | OutdatedClient
+
 
 class EngineProvider:
     """Connects a dashboard to an engine, which runs either in this process or in another one reached by socket.
@@ -55,7 +58,7 @@ class EngineProvider:
         self,
         home: CommHome,
         environ: Mapping[str, str],
-        use: Callable[[Engine | EngineSocketClient | None], None],
+        use: Callable[[Transport | None], None],
         closed: asyncio.Event,
         *,
         show_wait: Callable[[str], None],
@@ -76,6 +79,8 @@ class EngineProvider:
         self._hosted: Engine | None = None
         """The engine that held the lock when this dashboard closed."""
         self._expects_other_dashboard = False
+        self.is_restarting = False
+        """Whether this process becomes a new dashboard after closing, so that no daemon has to take over."""
 
     async def run(self, initial_fleet: Fleet | None) -> str:
         """Supply the dashboard with an engine until it closes, and return the message to print on exit.
@@ -106,7 +111,7 @@ class EngineProvider:
                     await self._closed.wait()
                 return
             if isinstance(client, EngineConnectFailure):
-                client = None if self._closed.is_set() else await self._run_read_only_engine(client.reason)
+                client = None if self._closed.is_set() else await self._run_without_connection(client.reason)
             if client is not None:
                 await self._run_as_client(client)
 
@@ -179,7 +184,7 @@ class EngineProvider:
             try:
                 yield engine
             finally:
-                if engine.fleet.is_host:
+                if engine.fleet.is_host and not self.is_restarting:
                     await self._prepare_hand_over(engine)
                 self._set_transport(None)
 
@@ -214,6 +219,22 @@ class EngineProvider:
             await client.close()
             self._set_transport(None)
             self._last_fleet = client.fleet
+
+    async def _run_without_connection(self, reason: str) -> EngineSocketClient | None:
+        # Only a dashboard that has been connected has an agent's terminal or a text box to keep open.
+        if not (self._last_fleet and self._last_fleet.is_host and await self._pool.run(self._has_engine_moved_on)):
+            return await self._run_read_only_engine(reason)
+        self._set_transport(OutdatedClient(self._home, self._environ, self._last_fleet, self._pool.run))
+        while await self._pool.run(self._has_engine_moved_on):
+            if await wait_for_event(self._closed, RECONNECT_SECS):
+                break
+        self._set_transport(None)
+        return None
+
+    def _has_engine_moved_on(self) -> bool:
+        """Return whether the engine runs a newer build of this dashboard's own installation."""
+        engine = daemon_lock.find_current_lock_holder(self._home, self._environ)
+        return engine.installation == about.INSTALLATION and about.get_running_build().is_older_than(engine.build)
 
     async def _run_read_only_engine(self, reason: str) -> EngineSocketClient | None:
         """Run a read-only engine in this process, and keep trying to connect to the main engine.

@@ -1,36 +1,29 @@
 """The window client for an engine in another process on this machine.
 
 It has no deadlines. The kernel closes the socket when the engine ends, so silence only means that it is slow or
-suspended, and the fleet then says so. When the engine is gone, the fleet becomes read-only and
-`window/host_or_client.py` finds the next one. A command that was sent but not answered may have run, so it is reported
-and never retried (RES-05).
+suspended, and the fleet then says so. When the engine is gone, `window/host_or_client.py` finds the next one. A command
+that was sent but not answered may have run, so it is reported and never retried (RES-05).
+
+The window and the engine must be of the same build.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
-from contextlib import nullcontext, suppress
-from functools import cache
+from contextlib import suppress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from sot_tui.base import about, json_values, peers
+from sot_tui.base import about, peers
 from sot_tui.base.errors import SotError
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.window.window_client import (
-    DaemonRefusal,
-    RequestNotSent,
-    UnknownToDaemon,
-    WindowClient,
-    raise_if_refused,
-)
+from sot_tui.engine.window.window_client import DaemonRefusal, RequestNotSent, WindowClient
 from sot_tui.fleet.reading import fleet_deltas
-from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import client as wire, versions, waiting
+from sot_tui.wire import client as wire, daemon_lock, versions, waiting
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -41,20 +34,10 @@ if TYPE_CHECKING:
     from sot_tui.engine.executors import ThreadRunner
 
 
-FETCH_PAUSE_SECS = 0.05
-"""Minimum pause between two fetches of the fleet, from a daemon that cannot push it."""
 LATE_SECS = 2.0
 """When an answer or a fleet is this long overdue, the window says that it waits."""
 _GONE = "the background service is gone"
 _GIVEN_UP = "you stopped waiting, but the request was already sent and may still take effect"
-
-
-@cache
-def _get_app_version_at_startup() -> str:
-    """Return the sot-tui version that this dashboard started with. Cached, since an upgrade changes the one on disk."""
-    return about.get_package_version()
-
-
 _get_visible_marks = attrgetter("revision", "read_only_reason", "waiting_for")
 
 
@@ -81,6 +64,8 @@ async def connect_to_engine(
             socket = writer.get_extra_info("socket")
             peers.require_peer_is_same_user(socket)
             client.engine_pid = peers.get_peer_pid(socket)
+            holder = await blocking(daemon_lock.read_last_lock_holder, home, environ)
+            client.engine_installation = holder.installation
             refusal = await client.handshake(host)
         except BaseException:
             await client.close()
@@ -104,8 +89,8 @@ async def connect_to_engine(
 class EngineSocketClient(WindowClient):
     """One connection to an engine in another process. Call `handshake` first.
 
-    Background tasks read the engine's frames and watch for its silence. `fleet` is the last fleet received, with this
-    window's warnings added, and marked while the engine is silent or gone.
+    Background tasks read the engine's frames and watch for its silence. `fleet` is the last fleet received, which is
+    marked while the engine is silent.
     """
 
     _too_large_message = "frame envelope is {size} bytes; cap is {limit}"
@@ -124,17 +109,12 @@ class EngineSocketClient(WindowClient):
         self._blocking = blocking
         self._writer = writer
         self.fleet = Fleet()
-        """The engine's fleet, plus this window's own warnings."""
         self.engine_pid = 0
+        self.engine_installation = ""
+        """As in `DaemonLockHolder`."""
         self._listeners: list[Callable[[], None]] = []
-        self._changed = asyncio.Event()
         self._fleet_arrived = asyncio.Event()
-        self._fetching: asyncio.Lock | None = None
-        """Set if the engine cannot push its fleet. Each fetch is a change to the one before, so they take turns."""
         self._sign_of_life: asyncio.Future[dict[str, Any]] | None = None
-        self._decoding_error: json_values.JsonDecodingError | None = None
-        self._version_warning = ""
-        self._own_warnings: tuple[ServiceFailure, ...] = ()
         self._tasks = [asyncio.create_task(self._read_until_lost(reader), name="sot-remote-in")]
 
     def subscribe_to_changes(self, changed: Callable[[], None]) -> Callable[[], None]:
@@ -152,8 +132,6 @@ class EngineSocketClient(WindowClient):
             if command.needs_write_access():
                 await self._wait_for_sign_of_life()
             return await self.receive_result(command, await self.send_command(command))
-        except UnknownToDaemon as error:
-            return command.build_old_engine_refusal(self._version_warning or str(error))
         except DaemonRefusal as error:
             return command.build_failure(str(error))
         except RequestNotSent as error:
@@ -161,7 +139,7 @@ class EngineSocketClient(WindowClient):
         except MachineUnreachable as error:
             return command.build_lost_reply(error.message)
         except ValueError as error:
-            return command.build_failure(f"the answer is not understood: {self._version_warning or error}")
+            return command.build_failure(f"the answer is not understood: {error}")
 
     async def _wait_for_sign_of_life(self) -> None:
         """Return once the engine answers. Until then the user can withdraw a command. Raises RequestNotSent.
@@ -177,9 +155,6 @@ class EngineSocketClient(WindowClient):
 
     def give_up_on_replies(self) -> None:
         """Stop waiting for the commands that were sent, because the user says so."""
-        # A fetch of the fleet must get its reply, or the changes that follow would not fit.
-        if self._fetching and self._fetching.locked():
-            self._disconnect(_GIVEN_UP)
         self.stop_waiting(MachineUnreachable(_GIVEN_UP))
 
     async def close(self) -> None:
@@ -199,8 +174,7 @@ class EngineSocketClient(WindowClient):
             "instance": str(self._home.procs.pid()),
             "last_seen_revision": 0,
             "protocol": wire.PROTOCOL,
-            "app_version": _get_app_version_at_startup(),
-            "lenient": True,
+            "app_version": about.get_package_version(),
             "host": host,
             "os_user": f"uid:{os.geteuid()}",
             "role": "fe",
@@ -208,30 +182,33 @@ class EngineSocketClient(WindowClient):
             "comm_home": self._home.path,
         }
         welcome = await self.request("hello", hello)
-        refusal = wire.DaemonResponse(welcome).error_message
-        if refusal:
-            return refusal
+        response = wire.DaemonResponse(welcome)
+        if response.error_code == "outdated_window":
+            return await self._blocking(self._describe_other_build)
+        if response.error_message:
+            return response.error_message
         comm_home = welcome.get("comm_home")
         if not isinstance(comm_home, str):
             return "it is another daemon, which serves no window"
         if comm_home != self._home.path:
             return f"it serves the message folder {comm_home}"
+        if welcome.get("app_version") != about.get_package_version():
+            return await self._blocking(self._describe_other_build)
         refusal = wire.DaemonResponse(await self.request("tui.window", {})).error_message
         if refusal:
             return refusal
-        advice = await self._blocking(lambda: versions.format_upgrade_advice(self._home, self._environ))
-        version = welcome.get("app_version")
-        if version != _get_app_version_at_startup():
-            self._version_warning = sanitize_line(
-                f"versions {version} and {_get_app_version_at_startup()} are both running: {advice}"
-            )
-            self._own_warnings = (ServiceFailure("upgrade", self._version_warning, self._home.clock.now()),)
-        try:
-            await self._start_following()
-        except json_values.JsonDecodingError as error:
-            return self._version_warning or f"what it says is not understood ({error}): {advice}"
+        await self.wait_for_fleet(self.follow_fleet())
         self._tasks.append(asyncio.create_task(self._warn_while_engine_is_silent(), name="sot-remote-late"))
         return None
+
+    def _describe_other_build(self) -> str:
+        engine = daemon_lock.read_last_lock_holder(self._home, self._environ)
+        if engine.installation == about.INSTALLATION:
+            if about.format_version(about.read_build_commit()) != about.get_package_version():
+                return f"another version is installed now, so {versions.REOPEN}"
+            if engine.build.is_older_than(about.get_running_build()):
+                return "it is about to restart with this version"
+        return f"it runs another version, so {versions.format_upgrade_advice(self._home, self._environ)}"
 
     def _write(self, data: bytes) -> None:
         self._writer.write(data)
@@ -241,7 +218,6 @@ class EngineSocketClient(WindowClient):
             with suppress(OSError):
                 await self._read_frames(reader)
         except ValueError as error:
-            self._decoding_error = error if isinstance(error, json_values.JsonDecodingError) else None
             self._disconnect(f"its fleet is not understood: {error}")
         finally:
             self._disconnect(_GONE)
@@ -249,47 +225,9 @@ class EngineSocketClient(WindowClient):
     def _on_stray_line(self, _size: int) -> None:
         self._disconnect("what it says is no frame")
 
-    def _on_event(self, op: str, _payload: dict[str, Any]) -> None:
-        if op == "tui.changed":
-            self._changed.set()
-
     def _on_fleet(self) -> None:
         self._fleet_arrived.set()
         self._publish_fleet()
-
-    async def _start_following(self) -> None:
-        """Get the first fleet and keep it up to date, by pushes from the engine or else by fetching it."""
-        try:
-            await self.wait_for_fleet(self.follow_fleet())
-        except UnknownToDaemon:  # releases 5de0a98 and 59f187a cannot push
-            self._fetching = asyncio.Lock()
-            await self._fetch_fleet()
-            self._tasks.append(asyncio.create_task(self._fetch_after_each_change(), name="sot-remote-fleet"))
-        except MachineUnreachable as error:
-            # If a fleet that could not be decoded ended the connection, that is the more useful error.
-            raise self._decoding_error or error from None
-
-    async def _fetch_after_each_change(self) -> None:
-        try:
-            while True:
-                await wait_for_event(self._changed, fleet_deltas.LOCAL_HEARTBEAT_SECS)
-                self._changed.clear()
-                await self._fetch_fleet()
-                await asyncio.sleep(FETCH_PAUSE_SECS)
-        except (MachineUnreachable, DaemonRefusal, ValueError) as error:
-            self._disconnect(f"its fleet is not understood: {error}")
-
-    async def _fetch_fleet(self) -> None:
-        async with self._fetching or nullcontext():
-            response, text = await self.request_and_collect_reply("tui.state", {})
-            raise_if_refused(response)
-            await self._receive_delta(text)
-
-    async def _ask_for_revision(self) -> int:
-        if self._fetching is None:
-            return await super()._ask_for_revision()
-        await asyncio.shield(self._fetch_fleet())  # a change that is fetched and not applied would be lost
-        return self._received.revision
 
     async def _warn_while_engine_is_silent(self) -> None:
         """Say in the fleet what this window waits for, while the engine sends none."""
@@ -309,17 +247,12 @@ class EngineSocketClient(WindowClient):
         self.abort(MachineUnreachable(reason))
         self._writer.transport.abort()
         self._received = self._received._replace(revision=self._received.revision + 1)
-        self._publish_fleet(sanitize_line(f"{reason}; this dashboard takes over, or joins the one that does"))
+        self._publish_fleet()
 
-    def _publish_fleet(self, why_read_only: str | None = None, waiting_for: str = "") -> None:
+    def _publish_fleet(self, waiting_for: str = "") -> None:
         """Expose the latest state received from the engine as `fleet`, and notify the listeners if it has changed."""
         before = self.fleet
-        fleet = self._received._replace(waiting_for=waiting_for) if waiting_for else self._received
-        if self._own_warnings:
-            fleet = fleet._replace(service_failures=fleet.service_failures + self._own_warnings)
-        if why_read_only is not None:
-            fleet = fleet._replace(role=EngineRole.VIEWER, read_only_reason=why_read_only)
-        self.fleet = fleet
-        if _get_visible_marks(fleet) != _get_visible_marks(before):
+        self.fleet = self._received._replace(waiting_for=waiting_for) if waiting_for else self._received
+        if _get_visible_marks(self.fleet) != _get_visible_marks(before):
             for changed in tuple(self._listeners):
                 changed()

@@ -9,7 +9,6 @@ import asyncio
 import json
 import math
 from abc import ABC, abstractmethod
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
@@ -143,16 +142,10 @@ class WindowClient(ABC):
         raise_if_refused(reply.response)
         convert = partial(json_values.decode_value, command.spec.result, lenient=True)
         result = cast("T", await self._decode(reply.text, convert))
-        if command.needs_write_access():
-            with suppress(MachineUnreachable):  # the result holds even if no fleet will show it
-                revision = reply.response.payload.get("revision")
-                await self._wait_for_revision(revision if isinstance(revision, int) else await self._ask_for_revision())
+        revision = reply.response.payload.get("revision")  # `tui.fate`, which repeats a lost result, has none
+        if command.needs_write_access() and isinstance(revision, int):
+            await self._wait_for_revision(revision)
         return result
-
-    async def _ask_for_revision(self) -> int:
-        """Return the revision of the daemon's fleet. Up to release 0.6, the reply to a command does not state it."""
-        revision = (await self.request("tui.state", {})).get("revision")
-        return revision if isinstance(revision, int) else 0
 
     async def _wait_for_revision(self, revision: int) -> None:
         if self.lost.is_set() or self._received.revision >= revision:
@@ -258,8 +251,7 @@ class WindowClient(ABC):
     def _on_stray_line(self, size: int) -> None:
         """React to a line that is not a frame."""
 
-    @abstractmethod
-    def _on_event(self, op: str, payload: dict[str, Any]) -> None:
+    def _on_event(self, op: str, payload: dict[str, Any]) -> None:  # noqa: B027  (optional)
         """React to an event. Raises ValueError if it is malformed."""
 
     def _resolve_request(self, number: int, payload: dict[str, Any]) -> None:

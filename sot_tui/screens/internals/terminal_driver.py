@@ -33,6 +33,7 @@ from sot_tui.screens.internals.outer_colours import COLOURS_QUERY, OuterColours
 from sot_tui.screens.output.escape_writer import RESET_STYLE
 from sot_tui.screens.output.frame_encoder import FrameEncoder, has_background_colour_erase
 from sot_tui.screens.terminal_tab import TerminalTabUpdater
+from sot_tui.setup import raw_terminal
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -157,6 +158,22 @@ class TerminalDriver(LinuxDriver):
         self.exit_event = self._stop  # replaces Textual's plain event
         self.exact = False
         """Whether keys currently go to an agent's terminal."""
+        self.started_at = 0.0
+        """When the dashboard last took the terminal, also from an editor."""
+        self.flags_before_raw_mode: list[int] = []
+        """Set by `keep_raw_mode_on_exit`."""
+
+    @property
+    def has_terminal(self) -> bool:
+        """Whether the dashboard is in the foreground, no editor has the terminal, and the terminal takes output."""
+        is_stalled = self.output.display_lag_seconds(get_time()) > _STALL_S
+        return self._writer_thread is not None and not _is_background_job(self.fileno) and not is_stalled
+
+    def keep_raw_mode_on_exit(self) -> None:
+        """Leave the terminal's attributes to the next build (`setup/raw_terminal.py`)."""
+        if self.attrs_before is not None:
+            self.flags_before_raw_mode = self.attrs_before[:4]
+            self.attrs_before = None
 
     def start_application_mode(self) -> None:
         """Take over the terminal or, in a background job, wait until it is in the foreground."""
@@ -165,7 +182,11 @@ class TerminalDriver(LinuxDriver):
         if _is_background_job(self.fileno):
             self._poll_for_foreground()
         else:
+            inherited_flags = raw_terminal.take_flags()
             super().start_application_mode()  # type: ignore[no-untyped-call]
+            self.started_at = get_time()
+            if inherited_flags and self.attrs_before is not None:
+                self.attrs_before[:4] = inherited_flags
             if self._writer_thread is not None:
                 self._writer_thread._queue.maxsize = _QUEUED_WRITES
             if not constants.DISABLE_KITTY_KEY:

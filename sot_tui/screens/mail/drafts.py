@@ -248,6 +248,11 @@ class DraftStore:
         listed = [draft for draft in written if draft.send_error or not draft.is_editing]
         return sorted(listed, key=lambda draft: (bool(draft.send_error), draft.saved_at), reverse=True)
 
+    def list_unsaved(self) -> list[Draft]:
+        """Return the drafts whose text is only in this window."""
+        written = (draft for draft in self._by_slot.values() if not draft.is_empty)
+        return [draft for draft in written if draft.stored != draft.to_saved_draft()]
+
     # -- storage -------------------------------------------------------------------------------------------------------
 
     async def load_stored_drafts(self, *, reload: bool = False, machine: str = "") -> None:

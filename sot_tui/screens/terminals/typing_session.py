@@ -93,9 +93,10 @@ class TypingSession:
         """When a key was last held during this interruption."""
         self._refusal: CommandOutcome | None = None
 
-    def interrupt(self) -> None:
+    def interrupt(self, *, is_mid_word: bool = False) -> None:
+        """Hold the keys of the list. With `is_mid_word`, also those that answer a question or enter a terminal."""
         self.is_interrupted = True
-        self.stray_key_at = None
+        self.stray_key_at = monotonic() if is_mid_word else None
 
     def end_interruption(self) -> None:
         if self.is_interrupted:
@@ -313,7 +314,8 @@ class TypingSession:
         self, context: KeyContext, answer_hints: list[tuple[Content, str]]
     ) -> list[tuple[Content, str]]:
         """Return the key line during an interruption. Once a key has been held, answers and Enter are held too."""
-        labels = {"previous_terminal": "back to typing", "back": "stay here"}
+        labels = {"previous_terminal": "back to typing"} if self.visit.agent else {}
+        labels["back"] = "stay here"
         if self.stray_key_at is None:
             labels["open"] = "type here"
         else:

@@ -54,5 +54,8 @@ class InterruptedTypingGuard:
         typing.stray_key_at = typed_at
         back = actions.key_label_for("previous_terminal", context)
         stay = actions.key_label_for("back", context)
-        typing.report_held_key(f"Nothing was typed or run. Pause, then press {back} to go back, or {stay} to stay")
+        advice = f"Press {stay} to use the list"
+        if typing.visit.agent:
+            advice = f"Pause, then press {back} to go back, or {stay} to stay"
+        typing.report_held_key(f"Nothing was typed or run. {advice}")
         return True

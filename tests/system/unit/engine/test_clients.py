@@ -44,7 +44,6 @@ from sot_tui.engine.client import (
     TerminalUnavailable,
 )
 from sot_tui.engine.control_socket.ops import window_ops
-from sot_tui.engine.control_socket.ops.request import OpReply
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.service import Engine
 from sot_tui.engine.window import socket_client
@@ -268,18 +267,15 @@ async def test_command_longer_than_a_frame_is_never_sent(comm_home: Path, pool: 
 
 
 @pytest.mark.slow
-async def test_fleet_reports_an_ended_engine_and_no_command_is_sent_twice(
-    comm_home: Path, pool: GrowingThreadPool
-) -> None:
+async def test_fleet_outlasts_its_engine_and_no_command_is_sent_twice(comm_home: Path, pool: GrowingThreadPool) -> None:
     home = put_entries(comm_home, anna=DONE)
     engine = engine_at(home)
     async with engine:
         client = await served(home, engine, pool)
         assert client.fleet.role is EngineRole.HOST
     await eventually(client.lost.is_set, "it is told")
-    assert (client.fleet.role, "anna" in client.fleet.registry_entries) == (EngineRole.VIEWER, True)
+    assert "anna" in client.fleet.registry_entries
     gone = "the background service is gone"
-    assert client.fleet.read_only_reason == f"{gone}; this dashboard takes over, or joins the one that does"
     refused = await client.run_command(SendMessage("anna", "x"))
     assert refused == CommandOutcome(succeeded=False, message=f"FAILED -> @anna: {gone}; nothing was sent")
     assert (await client.run_command(ReadInbox("anna"))).error == gone
@@ -304,16 +300,8 @@ async def test_operator_is_present_while_a_window_of_another_process_is_open(
     pool.close()
 
 
-@pytest.mark.parametrize("can_push", [True, False])
-async def test_fleet_of_many_frames_is_fetched_only_if_it_cannot_be_pushed(comm_home, pool, monkeypatch, can_push):
-    async def refuse(_context, request):
-        return OpReply({"error": f"unknown op: {request.op}"})
-
+async def test_fleet_of_many_frames_arrives_whole(comm_home, pool, monkeypatch):
     monkeypatch.setattr(window_ops, "PART_CHARS", 200)
-    if can_push:
-        monkeypatch.setattr(window_ops, "get_fleet_delta", refuse)
-    else:
-        monkeypatch.setattr(window_ops, "start_pushing_fleet_changes", refuse)
     async with client_of("socket", put_entries(comm_home), pool) as at:
         put_entries(comm_home, bob=DONE)
         await eventually(lambda: "bob" in at.client.fleet.registry_entries, "the newcomer")
@@ -324,7 +312,7 @@ async def test_window_reports_a_malformed_first_fleet(comm_home, pool, monkeypat
     async with engine_at(home := put_entries(comm_home)) as engine:
         await eventually(engine.serving.is_set, "the socket")
         failure = await socket_client.connect_to_engine(home, environ(), engine.server.config.path, pool.run)
-    assert failure.reason.startswith("what it says is not understood (it is no change of a mapping): ")
+    assert failure.reason.endswith("its fleet is not understood: it is no change of a mapping")
     pool.close()
 
 
@@ -352,19 +340,11 @@ async def test_window_warns_until_a_silent_engine_answers(comm_home, pool, monke
         await eventually(lambda: not at.client.fleet.waiting_for, "its end")
 
 
-@pytest.mark.parametrize("daemon", ["current", "without revisions in replies", "without pushes"])
 @pytest.mark.as_user
-async def test_fleet_shows_each_command_when_its_reply_is_returned(comm_home, pool, monkeypatch, daemon):
-    async def refuse(_context, request):
-        return OpReply({"error": f"unknown op: {request.op}"})
-
-    if daemon != "current":
-        monkeypatch.setattr(window_ops, "_build_result_reply", lambda _, __, text: OpReply({"ok": True, "json": text}))
-    if daemon == "without pushes":
-        monkeypatch.setattr(window_ops, "start_pushing_fleet_changes", refuse)
+async def test_fleet_shows_each_command_when_its_reply_is_returned(comm_home, pool):
     async with client_of("socket", put_entries(comm_home), pool) as at:
         stale = 0
-        for is_away in (True, False) * (100 if daemon == "current" else 10):
+        for is_away in (True, False) * 100:
             assert (await at.client.run_command(SetAwayMode(is_away))).succeeded
             stale += at.client.fleet.is_away != is_away
         assert stale == 0

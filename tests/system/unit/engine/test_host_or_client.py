@@ -7,18 +7,28 @@ import os
 import signal
 import time
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
 
-from sot_tui.base import paths
+from sot_tui.base import about, paths
 from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.caller import ancestry
 from sot_tui.comm.home import CommHome
 from sot_tui.engine import fleet_events
-from sot_tui.engine.client import CommandOutcome, EventTopic, MarkTurnSeen, ReadEventLog, SnoozeWaitingAgent
+from sot_tui.engine.client import (
+    CommandOutcome,
+    EventTopic,
+    LoadDrafts,
+    MarkTurnSeen,
+    ReadEventLog,
+    SavedDraft,
+    SaveDraft,
+    SnoozeWaitingAgent,
+)
 from sot_tui.engine.daemon.foreground import stop_when_idle
 from sot_tui.engine.daemon.hand_over import DaemonHandover
 from sot_tui.engine.daemon.hosting import READ_ONLY_REQUESTED, TAKE_OVER_RETRY_SECS
@@ -150,14 +160,49 @@ async def test_connection_takes_over_when_its_host_leaves_and_runs_pending_comma
         async with connect(home) as second, connect(home) as third:
             await eventually(lambda: third.fleet.operator in third.fleet.registry_entries, "the join")
             leaving = asyncio.create_task(stack.aclose())
-            await eventually(lambda: EngineRole.VIEWER in {second.fleet.role, third.fleet.role}, "they notice")
-            noticed = second if second.fleet.role is EngineRole.VIEWER else third
+            await eventually(lambda: not (second._is_connected and third._is_connected), "they notice")
+            noticed = third if second._is_connected else second
             assert (await noticed.run_command(MarkTurnSeen("anna"))).succeeded
             await leaving
             for one in (second, third):
                 await eventually(lambda one=one: one.fleet.role is EngineRole.HOST, "it goes on")  # type: ignore[misc]
             await eventually(lambda: not third.fleet.registry_entries["anna"].is_done, "one engine for both")
             assert not first.parting_message
+
+
+@pytest.mark.parametrize(
+    ("installation", "advice"),
+    [("/elsewhere", "it runs another version, so run `sotd restart`"), (about.INSTALLATION, "is about to restart")],
+)
+async def test_window_of_an_older_engine_is_read_only_and_says_what_ends_that(comm_home, installation, advice):
+    home = put_entries(comm_home, anna=DONE)
+    async with engine_at(home, window=False) as engine:
+        await eventually(engine.serving.is_set, "the socket")
+        pretend_other_build(engine, "0.8.0", installation)
+        async with connect(home) as window:
+            await eventually(lambda: advice in window.fleet.read_only_reason, "its reason")
+            assert not (await window.run_command(MarkTurnSeen("anna"))).succeeded
+
+
+async def test_window_whose_engine_has_moved_on_only_stores_the_users_text(comm_home):
+    home = put_entries(comm_home, anna=DONE)
+    async with engine_at(home, window=False) as engine, connect(home) as window:
+        await eventually(lambda: engine.windows == 1 and window.fleet.is_host, "the connection")
+        pretend_other_build(engine, "99.0.0", about.INSTALLATION)
+        window._loop.call_soon_threadsafe(window._transport._disconnect, "the engine restarts")
+        await eventually(lambda: "out of date" in str(window.fleet.service_failures), "the notice")
+
+        assert window.fleet.is_host  # or the user would be put out of an agent's terminal
+        assert not (await window.run_command(MarkTurnSeen("anna"))).succeeded
+        assert entry(home, "anna")["done"]
+        assert (await window.run_command(SaveDraft(SavedDraft("to:anna", "anna", "half a thought")))).succeeded
+        assert [draft.text for draft in (await engine.run_command(LoadDrafts())).drafts] == ["half a thought"]
+
+
+def pretend_other_build(engine, version, installation):
+    engine.server.config = replace(engine.server.config, version=version)
+    record = (os.getpid(), engine.core.home.path, "daemon", version, "1", installation)
+    Path(paths.daemon_lock_path(os.environ)).write_text("".join(f"{field}\n" for field in record))
 
 
 async def test_connection_to_an_incompatible_engine_is_read_only_and_says_why(comm_home: Path) -> None:

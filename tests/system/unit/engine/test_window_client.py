@@ -18,7 +18,7 @@ class ScriptedChannel(WindowClient):
         super().__init__()
         self._responses = list(responses)
 
-    _on_fleet = _on_event = _on_stray_line = None
+    _on_fleet = _on_stray_line = None
 
     def _write(self, data: bytes) -> None:
         asyncio.get_running_loop().call_soon(self._respond, json.loads(data)["id"])

@@ -135,8 +135,9 @@ async def test_window_sends_no_prompt_if_an_agent_runs_it_or_its_engine_is_gone(
     assert not engine.commands
 
 
-async def test_window_does_not_connect_to_an_engine_that_serves_another_message_folder(home):
+async def test_window_does_not_connect_to_an_engine_that_serves_another_message_folder(home, monkeypatch):
     async with serve(home._replace(path="/elsewhere"), why_not_user=lambda *_: "") as served:
+        monkeypatch.setattr(socket_client.about, "get_package_version", lambda: served.server.config.version)
         environ = {**os.environ, "SOT_SELF_HOST": "renamed"}
         result = await socket_client.connect_to_engine(home, environ, served.path, asyncio.to_thread)
         if isinstance(result, socket_client.EngineSocketClient):

@@ -1,0 +1,1 @@
+"""Restarts an open dashboard with a newly installed build (docs/internals/dashboard.md)."""
