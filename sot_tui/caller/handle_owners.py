@@ -85,7 +85,7 @@ class AddressOwnerLookup:
         def is_new_to_this_project(handle: str) -> bool:
             return self_files.find_last_owning_project(self._home, self._environ, snapshot, handle) != self.project.root
 
-        # The protocol cuts a worktree's name as a whole, as earlier releases did.
+        # The protocol cuts a worktree's name as a whole, so another client may have given the project this address.
         base = names.sanitize_name_for_handle(os.path.basename(self.project.folder), names.BASE_LIMIT)
         earlier = f"{base}-{names.build_handle_host_suffix(raw_host)}"
         if earlier not in derived and not is_new_to_this_project(earlier):

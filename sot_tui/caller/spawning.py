@@ -36,7 +36,7 @@ START_TIMEOUT_VARIABLE = "SOT_COMM_SPAWN_CAPSULE_WAIT"
 """The environment variable that sets how long to wait for a new row to become ready."""
 DEFAULT_START_SECS = 90.0
 HANDLE_TAKEN_SUFFIX = "is the handle of another row"
-"""The end of the daemon's error when a handle is taken. Released clients test it, so it must not change."""
+"""The end of the error when a handle is taken, from the daemon and from `spawn` alike."""
 
 
 class SpawnRequest(NamedTuple):

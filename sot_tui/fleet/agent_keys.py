@@ -1,4 +1,4 @@
-"""Spells the keys under which agents are stored and sent. Released files and engines use them, so they never change.
+"""Spells the keys under which agents are stored and sent. Stored files and scripts use them, so they never change.
 
 An address contains no colon, and every other key does.
 """

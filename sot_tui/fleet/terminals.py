@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values.terminals import RowSnapshot
 
 ENDED_BY_USER = "ended at the dashboard"
-"""Part of `RowSnapshot.end_reason`. It is fixed, as a released terminal has no other record of who ended it."""
+"""Part of `RowSnapshot.end_reason`. It is fixed, as a stored run has no other record of who ended it."""
 HELD_ADVICE = "export again what you had exported by hand, open sot-tui in that shell"
 LOADING = "it is still loading its conversation"
 LOAD_SECS = 300.0

@@ -62,7 +62,7 @@ VERSION_PREFIX = "sot-tui "
 """The start of a VERSION file written by sot-tui. The release follows."""
 
 _SCRIPT_HEADER = b"#!/bin/sh\n# Written by `sot-tui install`"
-"""Every release starts its scripts with these bytes, which is how they are recognised as ours."""
+"""Our scripts are recognised by these first bytes, so they must not change."""
 _STUB = """\
 . It runs the sot-tui of this box, or what SOT_TUI_BIN names.
 tui=${{SOT_TUI_BIN:-sot-tui}}

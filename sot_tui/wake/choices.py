@@ -89,7 +89,7 @@ class ParsedDialog(NamedTuple):
     space_ticks: bool = False
     """The dialog is a multi-select in which Space toggles an option. Enter may submit it."""
     exact_lines: tuple[str, ...] = ()
-    """For a permission, `lines` with every empty line of the command. `lines` identify the dialog, in any release."""
+    """For a permission, `lines` with every empty line of the command. `lines` identify the dialog."""
 
     @property
     def option_effects(self) -> tuple[str, ...]:

@@ -397,7 +397,7 @@ class UserMailStore:
 
 
 def _parse_draft(fields: dict[str, Any]) -> SavedDraft:
-    if not fields.keys() >= {"about", "refused", "left", "at"}:  # they have defaults, but every release writes them
+    if not fields.keys() >= {"about", "refused", "left", "at"}:  # they have defaults, but are always written
         raise KeyError
     return decode_stored(SavedDraft, fields)
 

@@ -56,7 +56,7 @@ def update_engine(home: CommHome, environ: Mapping[str, str], changed_folders: S
 def _fetch_fleet(
     home: CommHome, environ: Mapping[str, str], changed_folders: Sequence[str], *, waits: bool = False
 ) -> Fleet | None:
-    """Return None if no engine runs, or if it is of a release whose fleet this one cannot get."""
+    """Return None if no engine runs, or if its reply holds no readable fleet."""
     endpoint = endpoints.find_running_engine(home, environ)
     if not endpoint:
         return None

@@ -114,7 +114,7 @@ def describe_topology_role(host: str, machines: MachineTopology | NoRouteToMachi
 def format_machine_role(role_name: str) -> str:
     """Reword a machine's role for display: "a box of <hub>" becomes "a member of <hub>".
 
-    `info --json` still prints "a box of", so that its output matches earlier releases.
+    `info --json` prints "a box of", since scripts read its output.
     """
     return role_name.replace("a box of", "a member of", 1)
 

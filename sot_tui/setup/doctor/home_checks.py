@@ -332,7 +332,7 @@ def _check_message_folder_contents(home: CommHome, host: str) -> list[DoctorFind
 
 
 def _report_shared_inboxes(home: CommHome, snapshot: Registry) -> list[DoctorFinding]:
-    """Report two registered addresses that share an inbox file. An older release or another client can cause it."""
+    """Report two registered addresses that share an inbox file. Another client can cause it."""
     for handle in filter(names.is_file_safe_handle, snapshot.entries_by_handle):
         for other in handle_spelling.find_handles_sharing_inbox(home, handle, snapshot.entries_by_handle):
             fact = f"@{handle} and @{other} read each other's messages, because this disk ignores letter case"

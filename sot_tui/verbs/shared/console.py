@@ -40,7 +40,7 @@ def set_typed_command(verb: str) -> None:
 
 
 def is_script() -> bool:
-    """Return whether the command was run through a `comm-*.sh` script, whose output stays as released."""
+    """Return whether the command was run through a `comm-*.sh` script, whose output is fixed."""
     return not _typed_command
 
 

@@ -33,7 +33,7 @@ def fetch_screen_reasons(home: CommHome, host: str, agent: AgentView) -> list[St
     try:
         return [StateExplanationLine(str(line["label"]), str(line["text"])) for line in answer.payload["matches"]]
     except KeyError, TypeError:
-        return _report_unknown("the background service is of another release; restart it")
+        return _report_unknown("the background service's answer cannot be read")
 
 
 def _report_unknown(reason: str) -> list[StateExplanationLine]:
