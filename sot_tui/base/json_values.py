@@ -114,7 +114,7 @@ def encode_value(value: Any) -> Any:
 
 
 def encode_command(command: Any) -> dict[str, Any]:
-    """Encode a command's fields as JSON. Fields at their default are omitted, as an older engine may not know them."""
+    """Encode a command's fields as JSON. Fields at their default are omitted."""
     specs = command.__dataclass_fields__
     parts = ((field, getattr(command, field.name)) for field in list_json_fields(command.__class__))
     return {field.key: _encode_argument(part) for field, part in parts if part != specs[field.name].default}

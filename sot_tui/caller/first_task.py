@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from functools import partial
-
 from sot_tui.agents import abilities, catalog, custom_agents
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.caller import identity, routes, rows
 from sot_tui.comm import registry
-from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -35,9 +32,9 @@ def warn_of_unread_task(home: CommHome, environ: Mapping[str, str], agent: str, 
 
 def queue_task_as_prompt(daemon: rows.DaemonRequestSettings, row: str, task: str) -> None:
     """Queue the task as the user's first prompt; raises SotError. Repeating this does not queue it twice."""
-    run_command = partial(rows.run_engine_command, daemon)
+    prompt_id = f"first-task-{row}"[-64:]
     try:
-        send_prompt(run_command, f"row:{row}", task, id=f"first-task-{row}"[-64:], first_task=True)
+        rows.run_engine_command(daemon, "send_prompt", to=f"row:{row}", text=task, id=prompt_id, first_task=True)
     except rows.TerminalRequestFailure as failure:
         caveat = " (it may be queued all the same)" if failure.outcome_unknown else ""
         raise SotError(failure.message + caveat) from failure

@@ -56,7 +56,7 @@ class _AgentParts(NamedTuple):
     id: str
     """Unique on its machine. It stays the same when the agent gains or loses an address in one of our terminals."""
     wire_key: str
-    """The key in released commands, snoozes and fields of the fleet: the address, or else the id."""
+    """The key in commands, snoozes and fields of the fleet: the address, or else the id."""
     entry: RegistryEntry
     """The registry entry, or `NO_ENTRY`."""
     row: RowSnapshot | None

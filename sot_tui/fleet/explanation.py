@@ -53,7 +53,7 @@ _STATE_PHRASES = {
     State.IDLE: "that it is idle",
     State.ELSEWHERE: "that it is not on this machine; it may have ended",
 }
-# `--json` prints the labels, so these keep the spelling that earlier releases gave them.
+# `--json` prints the labels, so these keep their spelling.
 _TERMINAL_LABEL = "row"
 _NOTICE_FAILURE_LABEL = "wake"
 _SNOOZE_LABEL = "set aside"
@@ -172,7 +172,7 @@ def describe_where_session_runs(session: Session, *, is_resting: bool = False) -
 
 
 def _describe_mail_notice_failure(failure: MailNoticeFailure, now: float) -> str:
-    # Released engines send `NO_PLACE`, and it is compared, so it is reworded only here.
+    # `NO_PLACE` is compared, so it is reworded only here.
     reason = "it waits until fewer agents work" if failure.reason == NO_PLACE else failure.reason
     return f"not notified of its messages: {reason}, for {format_age(max(0.0, now - failure.since))}"
 

@@ -27,9 +27,7 @@ _AFTER_STOP = "If you stop a turn, it is not notified until your next prompt"
 
 def is_notified_by_typed_prompt(agent: AgentView) -> bool:
     """Return whether the agent is notified of mail primarily by typing a line into its terminal."""
-    row = agent.row
-    # An older engine does not say, and wakes only the agent that the protocol names.
-    return row is not None and (row.is_woken or catalog.get_agent_definition(row.agent).has_protocol_screen)
+    return agent.row is not None and agent.row.is_woken
 
 
 def does_new_mail_start_turn(agent: AgentView) -> bool:

@@ -84,8 +84,8 @@ class Server:
             raise RefusedError(f"what {self.name} sent is not understood")
         return survey
 
-    def require_git(self) -> git_access.RemoteGit:
-        """Refuse with the cause unless ssh can run a git there that is new enough."""
+    def require_git(self) -> str:
+        """Refuse with the cause unless ssh can run a git there that is new enough. Return the shell's greeting."""
         return git_access.require_git(self.home, os.environ, self._machine)
 
     def push(self, project: str, copy: str, commit: str) -> None:
@@ -116,7 +116,7 @@ class Server:
         result = git.run(project, *options, *args, timeout=git.WRITE_TIMEOUT_S, extra_env=environ)
         if result.ok:
             return
-        greeting = self.require_git().greeting
+        greeting = self.require_git()
         reason = sanitize_line(result.error.removeprefix("fatal: "))
         if _GARBLED_TRANSFER.search(reason):
             example = f", which begin with “{greeting}”" if greeting else ""

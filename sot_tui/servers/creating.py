@@ -31,7 +31,7 @@ def create_copy(folder: str, copy: ProjectCopy, object_format: str) -> None:
     if _is_copy_of(folder, copy):
         if read_object_format(folder) == object_format:
             return
-        discard_empty_copy(folder, copy)  # an earlier release may have used this machine's default format
+        discard_empty_copy(folder, copy)  # the project has changed its hash format
     if not is_free(folder):
         raise RefusedError(f"{folder} is in use; choose a folder that is new or empty")
     # It is built beside its place, so that an interruption leaves no repository that is not marked as a copy.

@@ -168,8 +168,6 @@ class FetchedOffer:
         is_taken = self._is_new_branch and plans.read_branch_tip(self._project, self._branch)
         if is_taken:
             return targets.TargetCheckout(blocker=f"There is a branch {self._branch} already. {_LAND_AGAIN}")
-        if reason := gone_branches.explain_revived_commits(self._link, self._offer, self._survey.open_targets):
-            return targets.TargetCheckout(blocker=reason)
         if private := self._work.find_blocker():
             return targets.TargetCheckout(blocker=private, remedy=Remedy.WITHDRAW)
         is_new = self._is_new_branch

@@ -21,9 +21,6 @@ from sot_tui.work.merges import plan as plans
 from sot_tui.work.timed_process import GitReader
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from sot_tui.base.git.offers import Offer
     from sot_tui.servers.links import Link
 
 _MAX_TARGETS = 200
@@ -88,24 +85,3 @@ def describe_start(project: str, branch: SentBranch, start: str) -> str:
     count = int(git.read_output(project, "rev-list", "--count", start, "--not", "--branches", "--"))
     revived = f", with {pluralize(count, 'commit')} that no branch here has" if count else ""
     return f"At {start[:12]}, where {branch.name} was before you deleted it{revived}"
-
-
-def explain_revived_commits(link: Link, offer: Offer, bases: Collection[str]) -> str:
-    """Return why a fetched offer must not land if it brings back commits of a deleted one of `bases`, or "".
-
-    A server of release 0.7 counts them as the tasks' own. After a squash, only its list of those shows that.
-    """
-    offered = set(git.read_output(link.project, "rev-list", f"{offer.old}..{offer.new}", "--").split())
-    offered.update(commit for task in offer.tasks for commit in task.commits)
-    for branch in list_deleted_branches(link):
-        if branch.commit is None or branch.name not in bases:
-            continue
-        # What another branch has is not lost, and the tasks may have started from there.
-        lost = git.read_output(link.project, "rev-list", branch.commit, "--not", offer.old, "--branches", "--").split()
-        if revived := offered.intersection(lost):
-            return (
-                f"This would bring back {pluralize(len(revived), 'commit')} of {branch.name}, which you have deleted. "
-                f"To land without that, upgrade with `sot-tui machine add {link.machine} --install` and merge again. "
-                f"To land with it, first run `git branch {branch.name} {branch.commit[:12]}`"
-            )
-    return ""

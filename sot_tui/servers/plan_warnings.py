@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.fleet.planned.guards import ProjectGuards, compare_projects
+from sot_tui.fleet.planned.guards import compare_projects
 from sot_tui.fleet.planned.warnings import guards as guard_warnings, servers as warnings
 from sot_tui.notify import settings as push_settings
 from sot_tui.servers import guards, lfs, proposing, secrets, sending
@@ -35,8 +35,7 @@ def warn_of_copy(server: Server, branch: ProjectBranch, files: CopiedFiles, surv
     if divergence := sending.find_divergence(name, branch, survey):
         yield warnings.warn_of_divergence(divergence.message, branch.name)
     usual = guards.read_own_guards(branch.project)
-    in_copy = survey.guards if survey.home is not None else ProjectGuards()  # a dry run creates no copy
-    yield from compare_projects(usual, in_copy.foresee_night(usual) if in_copy else None, name)
+    yield from compare_projects(usual, survey.guards.foresee_night(usual), name)
     lacking = secrets.find_lacking_secrets(server.home, files, survey)
     if any(lacking):
         yield _warn_of_secrets(name, lacking, survey)
@@ -58,7 +57,7 @@ def list_weaker_guards(server: Server, link: Link) -> list[str]:
     files = secrets.list_copied_files(link.project)
     survey = server.survey(SurveyQuestion(link.copy, files=files.sendable))
     in_copy = survey.guards
-    if in_copy and survey.offer and survey.offer.check is not None:  # the setting may have changed since
+    if survey.offer and survey.offer.check is not None:  # the setting may have changed since
         in_copy = in_copy._replace(settings=tuple({**dict(in_copy.settings), "check": survey.offer.check}.items()))
     weaker = compare_projects(guards.read_own_guards(link.project), in_copy, server.name)
     problems = [warning.problem for warning in weaker]

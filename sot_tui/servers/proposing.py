@@ -9,11 +9,10 @@ from sot_tui.base import paths
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.servers import lfs, links, lost_copies, partial_clones, secrets, sending, shallow_clones
+from sot_tui.servers import links, lost_copies, partial_clones, secrets, sending, shallow_clones
 from sot_tui.servers.links import Link
 from sot_tui.servers.surveying import read_object_format
 from sot_tui.servers.values import CopyProposal, SurveyQuestion
-from sot_tui.wire.machines.handshake import describe_missing_feature
 from sot_tui.work import git
 
 if TYPE_CHECKING:
@@ -52,7 +51,7 @@ def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
         is_usable = is_linked or survey.is_free or (survey.home, survey.project) == own
         if not is_usable or _has_commits_in_other_format(branch, survey):
             continue
-        _require_ability(server, branch, survey)
+        server.require_git()
         is_ready = is_linked and survey.has_commits
         lacking = secrets.find_lacking_secrets(server.home, files, survey)
         return CopyProposal(
@@ -71,17 +70,7 @@ def propose_copy(server: Server, branch: ProjectBranch) -> CopyProposal:
 
 def _has_commits_in_other_format(branch: ProjectBranch, survey: Survey) -> bool:
     """Return whether the project has been converted or replaced since it was sent. Its old copy is left alone."""
-    return survey.has_commits and survey.object_format not in {None, read_object_format(branch.project)}
-
-
-def _require_ability(server: Server, branch: ProjectBranch, survey: Survey) -> None:
-    """Refuse with the cause if the server could not hold the project."""
-    has_lfs_filter = server.require_git().has_lfs_filter
-    if survey.keeps_lfs_pointers or survey.has_commits:
-        return
-    if has_lfs_filter and lfs.is_used(branch.project, branch.commit):
-        upgrade = describe_missing_feature(server.engine.machine, server.engine.daemon)
-        raise RefusedError(f"a project with files in Git LFS needs a copy that holds their pointers. {upgrade}")
+    return survey.has_commits and survey.object_format != read_object_format(branch.project)
 
 
 def _find_download_remote(branch: ProjectBranch, survey: Survey) -> str | None:
@@ -105,7 +94,7 @@ def create_copy(server: Server, branch: ProjectBranch, folder: str) -> Link:
     What is known to fail is refused first. If the commits do not arrive after all, the empty copy is removed.
     """
     survey = server.survey(SurveyQuestion(folder, branch.name))
-    _require_ability(server, branch, survey)
+    server.require_git()
     partial_clones.download_missing_objects(branch.project, branch.commit, survey)
     identity = {"folder": folder, "home": _name_home(server.home), "project": branch.project}
     server.run("create_copy", **identity, object_format=read_object_format(branch.project))

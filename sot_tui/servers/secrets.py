@@ -142,7 +142,7 @@ def take_back_secrets(server: Server) -> tuple[tuple[str, ...], tuple[str, ...]]
         remaining += answer.kept
         has_phone = answer.keeps_phone
     if has_phone:
-        remaining.append("A phone's address that was set there, or that an earlier release sent")
+        remaining.append("A phone's address that was set there, or is not known to be yours")
     sanitize = partial(sanitize_line, limit=_MAX_LINE_CHARS)
     return tuple(map(sanitize, removed)), tuple(map(sanitize, remaining))
 

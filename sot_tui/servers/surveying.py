@@ -70,7 +70,7 @@ def survey_folder(
 ) -> Survey:
     folder = resolve_folder(question.folder, environ)
     has_phone = push_settings.read_push_target(home, environ) is not None
-    survey = Survey(folder, is_free(folder), keeps_lfs_pointers=True, has_phone=has_phone)
+    survey = Survey(folder, is_free(folder), has_phone=has_phone)
     if not os.path.lexists(f"{folder}/.git"):
         return survey
     common = git.find_common_git_folder(folder)

@@ -6,7 +6,7 @@ from sot_tui.base.git.offers import Offer  # noqa: TC001  (decoding uses it)
 from sot_tui.base.git.task_records import Outcome  # noqa: TC001  (as above)
 from sot_tui.base.light_typing import NamedTuple
 from sot_tui.base.plurals import pluralize
-from sot_tui.fleet.planned.guards import ProjectGuards  # noqa: TC001  (decoding uses it)
+from sot_tui.fleet.planned.guards import ProjectGuards
 
 INCOMING_REFS = "refs/sot-tui/incoming"
 """A commit travels under `INCOMING_REFS/COMMIT`, in either direction, so that no transfer moves a branch."""
@@ -63,9 +63,7 @@ class Survey(NamedTuple):
     shallow_commits: tuple[str, ...] = ()
     """The commits at which a shallow copy's history ends."""
     object_format: str | None = None
-    """A copy's hash format. Release 0.7 does not tell."""
-    keeps_lfs_pointers: bool = False
-    """False for release 0.7, which lets git-lfs look for the files, so that every checkout fails."""
+    """A copy's hash format."""
     own_commit_count: int = 0
     """How many commits of the branch home has not sent."""
     files: tuple[str, ...] = ()
@@ -78,8 +76,8 @@ class Survey(NamedTuple):
     tasks: tuple[ServerTask, ...] = ()
     open_targets: tuple[str, ...] = ()
     """The sent branches for which there is unmerged work."""
-    guards: ProjectGuards | None = None
-    """None if it is no copy, and from a release up to 0.7."""
+    guards: ProjectGuards = ProjectGuards()
+    """Empty if it is no copy."""
 
     @property
     def tip(self) -> str | None:

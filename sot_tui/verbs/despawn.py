@@ -85,9 +85,8 @@ def _cancel_planned_task(home: CommHome, name: str, *, whole_list: bool) -> bool
         for task in planned:
             # A title of one word could also be an agent's address, which wins.
             if task.listed_as == name or (titled == [task] and not names.is_valid_handle(name)):
-                # An older engine refuses a field that it does not know.
-                fields = {"whole_list": True} if whole_list else {}
-                outcome = LocalEngineClient(home, os.environ).run_command("cancel_task", id=task.id, **fields)
+                engine = LocalEngineClient(home, os.environ)
+                outcome = engine.run_command("cancel_task", id=task.id, whole_list=whole_list)
                 print_result(sanitize_line(outcome["sentence"]))
                 return True
     return False

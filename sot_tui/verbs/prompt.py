@@ -18,7 +18,6 @@ from sot_tui.verbs.shared import agent_lookup, attaching, fleet_snapshot, lost_f
 from sot_tui.verbs.shared.console import print_json, print_result, report_failure, report_usage_error
 from sot_tui.verbs.shared.engine_start import start_service_for_person
 from sot_tui.wire.local_engine import NO_ENGINE, LocalEngineClient
-from sot_tui.wire.prompts import send_prompt
 
 if TYPE_CHECKING:
     from sot_tui.wire.machines.daemon_connection import RemoteDaemonConnection
@@ -112,8 +111,7 @@ def _send_prompt(
         stopped = engine.run_command("interrupt_turn", to=to)
         if not args.has_option("--json"):
             print_result(sanitize_line(stopped["sentence"]))
-    condition = when._asdict() if when.kind else None
-    outcome = send_prompt(engine.run_command, to, text, attach=attach, when=condition)
+    outcome = engine.run_command("send_prompt", to=to, text=text, attach=attach, when=when._asdict())
     message = outcome["sentence"]
     if when.kind:
         message += f", to be sent {format_condition(when, time.time())}"

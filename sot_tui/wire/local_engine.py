@@ -5,7 +5,7 @@ from __future__ import annotations
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.comm import names
-from sot_tui.wire import client, endpoints, versions, waiting
+from sot_tui.wire import client, endpoints, waiting
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -56,10 +56,6 @@ class LocalEngineClient:
         if isinstance(answer, client.NoResponse):
             may_still_run = op == "tui.do" and not (answer.unsent or answer.hello_refused)
             raise RefusedError(f"{answer.reason}; it may still carry this out" if may_still_run else answer.reason)
-        if answer.is_unknown_op or answer.error_code in versions.UNKNOWN_COMMAND_CODES:
-            raise RefusedError(
-                f"an older version is still running: {versions.format_upgrade_advice(self._home, self._environ)}"
-            )
         if answer.error_message:
             raise EngineRefusal(answer.error_message, answer.error_code)
         return answer.payload

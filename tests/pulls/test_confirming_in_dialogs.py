@@ -23,7 +23,7 @@ from sot_tui.engine.client import (
     SendPromptResult,
     WaitForPullRequestJob,
 )
-from sot_tui.engine.command_types.released_texts import NO_GITHUB_REMOTE
+from sot_tui.engine.command_types.pulls import NO_GITHUB_REMOTE
 from sot_tui.screens.pulls import jobs
 from sot_tui.screens.pulls.dialog import PullRequestDialog
 from sot_tui.screens.pulls.feedback_dialog import PullRequestFeedbackDialog

@@ -53,7 +53,6 @@ class Morning(Night):
         super().__init__([(name, f"Task {name}", activity, "") for name, activity in activities.items()])
         self.statuses = dict(self.fleet.git)
         self.unchanged = set()
-        self.show(self.fleet._replace(keeps_decisions=True))
         self.answers |= {
             ReadDiff: self._read_diff,
             LoadReview: SavedCodeReview(),

@@ -138,21 +138,6 @@ def test_offer_for_a_deleted_branch_must_start_from_a_commit_that_was_sent(serve
 
 
 @pytest.mark.guard
-@pytest.mark.parametrize("is_squashed", [False, True])
-def test_older_server_cannot_bring_a_deleted_branch_into_main(server, is_squashed):
-    draft = get_tip(server, "feature")
-    server.send("main")
-    new = server.commit_on("main" if is_squashed else draft, "Tax")
-    server.offer("main", get_tip(server, "main"), new, commits=(draft,) if is_squashed else ())
-    git(server.project, "branch", "-D", "feature")
-    assert "bring back 1 commit of feature" in server.fetch().describe().blocker
-    with pytest.raises(RefusedError, match="git branch feature"):
-        server.fetch().land(new)
-    git(server.project, "branch", "feature", draft)
-    server.fetch().land(new)
-
-
-@pytest.mark.guard
 def test_rename_of_an_earlier_branch_with_that_name_is_not_followed(server):
     git(server.project, "branch", "-m", "feature", "private")
     assert gone_branches.find_sent_branch(server.link, "feature").present_name == "private"

@@ -27,11 +27,6 @@ def with_lfs(server):
     return server
 
 
-def pretend_to_be_release_0_7(server, monkeypatch):
-    survey = server.survey
-    monkeypatch.setattr(server, "survey", lambda question: survey(question)._replace(keeps_lfs_pointers=False))
-
-
 def assert_refused(server, cause):
     with pytest.raises(RefusedError, match=cause):
         server.send()
@@ -62,7 +57,7 @@ def test_copy_and_its_worktrees_hold_lfs_pointers_and_keep_what_a_task_adds(with
 
 @pytest.fixture
 def failed_copy(with_lfs, monkeypatch):
-    """The copy as release 0.7 left it, with the files that git had written before the first one in LFS."""
+    """A copy whose first checkout has failed, with the files that git had written before the first one in LFS."""
     with monkeypatch.context() as patch:
         patch.setattr(lfs, "keep_pointers", lambda _: None)
         with pytest.raises(RefusedError):
@@ -84,13 +79,6 @@ def test_edit_in_a_copy_whose_first_checkout_has_failed_stays(failed_copy):
     with pytest.raises(RefusedError, match="README"):
         failed_copy.send()
     assert (failed_copy.copy / "README").read_text() == "edited there\n"
-
-
-@pytest.mark.needs("git-lfs")
-def test_lfs_project_is_refused_by_a_release_that_would_look_for_its_files(with_lfs, monkeypatch):
-    with_lfs.machine.set_login(GIT_CONFIG_COUNT="1", GIT_CONFIG_KEY_0="filter.lfs.smudge", GIT_CONFIG_VALUE_0="git-lfs")
-    pretend_to_be_release_0_7(with_lfs, monkeypatch)
-    assert_refused(with_lfs, "Git LFS .* `sot-tui machine add atlas` upgrades it")
 
 
 def make_partial_clone(server, other_machines, object_filter):

@@ -64,7 +64,7 @@ class DemoMorning(Night):
             files = tuple(diff.file for diff in diffs)
             totals = sum_changed_files_and_lines(files) if files else None
             git[folder] = git[folder]._replace(totals=totals, largest_files=files, can_merge=bool(files))
-        self.show(self.fleet._replace(git=git, keeps_decisions=True))
+        self.show(self.fleet._replace(git=git))
         self._change_check(FAILING_TASK, summary=FAILURE)
         for name, task in TASK_BY_NAME.items():
             self._add_report(name, task.first_turn.report)

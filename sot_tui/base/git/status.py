@@ -83,8 +83,8 @@ class GitStatus(NamedTuple):
 
     @property
     def work_version(self) -> str:
-        """What an acceptance is about. Older engines send only `work`, or only `version`."""
-        return self.contents or self.work or self.version
+        """What an acceptance is about."""
+        return self.contents
 
     @property
     def unfinished_operation(self) -> str | None:

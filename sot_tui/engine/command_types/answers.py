@@ -59,9 +59,9 @@ class TerminalDialogContent(ResultWithErrorField):
     cut: bool = False
     """Whether the row's terminal is too small to show the whole dialog."""
     effects: tuple[str, ...] = ()
-    """The effect of each key (`agents/channels/effects.py`); empty from an older engine."""
+    """The effect of each key (`agents/channels/effects.py`)."""
     exact_lines: tuple[str, ...] = ()
-    """The text of a permission, if `lines` has only one of several empty lines in it. Empty from an older engine."""
+    """The text of a permission, if `lines` has only one of several empty lines in it."""
 
     @classmethod
     def from_parsed(cls, dialog: ParsedDialog) -> TerminalDialogContent:
@@ -111,7 +111,7 @@ class AnswerAgentRequest(
     numbers: tuple[int, ...] = ()
     text: str = ""
     way: str = "in the list"
-    """Ignored: the engine determines the origin itself. Older windows send it."""
+    """Ignored: the engine determines the origin itself."""
 
 
 @frozen

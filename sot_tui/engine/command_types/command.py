@@ -6,13 +6,13 @@ dashboard whose engine runs in another process does not import them.
 
 from __future__ import annotations
 
+import re
 from dataclasses import field, replace
 from enum import Enum
 from typing import Any, ClassVar, NamedTuple, Self, cast, get_args, get_origin
 
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
-from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 REPLY_LOST = "reply_lost"
@@ -144,18 +144,18 @@ class CommandOutcome(CommandResult):
     @property
     def reason(self) -> str:
         """Why the command failed, as a clause for use in another sentence."""
-        return self.refusal or released_texts.read_queue_refusal(self.message)
+        return self.refusal or self.message
 
     @classmethod
     def about_agent(cls, before: str, name: str, after: str, *, succeeded: bool) -> Self:
         return cls(succeeded, f"{before}{name}{after}", around_name=(before, after))
 
-    def format_with_name(self, name: str, mention: str, label: str) -> str:
-        """Return an answer's message with `name` in place of the agent's @address or its terminal's label.
-
-        Older engines send no `around_name`. Neither does a failed mail, whose sentence the protocol prescribes.
-        """
-        return name.join(self.around_name or released_texts.split_answer_at_name(self.message, mention, label))
+    def format_with_name(self, name: str, mention: str) -> str:
+        """Return an answer's message with `name` in place of the agent's @address or its terminal's label."""
+        if self.around_name:
+            return name.join(self.around_name)
+        # The protocol prescribes the sentence of a failed mail, so that has no `around_name`.
+        return name.join(re.split(rf"{re.escape(mention)}(?![\w-])", self.message, maxsplit=1))
 
     @classmethod
     def failure(cls, reason: str) -> Self:

@@ -431,7 +431,7 @@ class ReadAndDeleteEditorFile(Command[MessageBody], name="take_up", access=WRITE
 
 @frozen
 class MarkMessageBatchRead(Command[CommandOutcome], name="listed", access=WRITES):
-    """Mark a batch of messages that `ReadInbox` returned as read. Dashboards up to 0.6 send this.
+    """Mark a batch of messages that `ReadInbox` returned as read.
 
     The inbox's cursor moves to the end of that batch, so messages that arrived later stay unread.
     """

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from sot_tui.base.git.landing import LandingForecast  # noqa: TC001  (the decoder reads annotations)
-from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import READS, USER_ONLY, Command, CommandOutcome, ResultWithErrorField
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
@@ -85,6 +84,9 @@ class MergeDigest:
     warnings: tuple[int, ...] = ()
 
 
+_NO_DIGEST = MergeDigest()
+
+
 @frozen
 class MergeVariantPreview:
     """A preview of a merge with one combination of the user's options.
@@ -105,13 +107,9 @@ class MergeVariantPreview:
     fix_prompt: str = ""
     """A prompt that asks the agent to resolve the conflicts or commit its work."""
     has_conflicts: bool = False
-    digest: MergeDigest | None = None
-    """The plan's summary, which released engines do not send. Read it through `get_digest`."""
+    digest: MergeDigest = _NO_DIGEST
     added_subject: str = ""
     """The words that the merge adds to those of the commits. The dialog must show all of them."""
-
-    def get_digest(self) -> MergeDigest:
-        return self.digest or MergeDigest(**released_texts.read_merge_digest(self.facts))
 
 
 @frozen
@@ -144,7 +142,7 @@ class MergePreview:
     can_open_pull_request: bool = False
     unsent_comments: int = 0
     warning: str = ""
-    """Why this branch will not land with the others. Only released dashboards read this field."""
+    """Why this branch will not land with the others. The dashboard words that itself, from the forecasts."""
     warning_if_committed: str = ""
     """The same, if the uncommitted work of every agent in the queue is committed first."""
     has_edits_since_failed_check: bool = False
@@ -158,15 +156,15 @@ class MergePreview:
     """The ignored files that keep the worktree unless the user agrees to delete them."""
     files: tuple[UncommittedFile, ...] = ()
     forecast: LandingForecast | None = None
-    """What becomes of this branch in a joint landing. None from released engines, which merge one at a time."""
+    """What becomes of this branch in a joint landing. None if it is planned alone."""
     forecast_if_committed: LandingForecast | None = None
     method_forecasts: tuple[MethodForecast, ...] = ()
-    """The same two for each method. Empty from released engines, which only try a plain merge."""
+    """The same two for each method."""
     check_secs: int = 0
     """How long the set-up and check took last time, if that is known."""
     are_commands_approved: bool = False
     can_combine: bool = False
-    """Whether the branch can go into a combined pull request. A released engine knows no such plans."""
+    """Whether the branch can go into a combined pull request."""
     uses_gh: bool = True
     """Whether the branch can get a pull request of its own. Otherwise only a combined one is possible."""
     request_facts: tuple[tuple[str, str], ...] = ()
@@ -261,8 +259,7 @@ class MergeOutputTail(ResultWithErrorField):
     """The check or set-up failed, and the worktree had uncommitted files that it did not see."""
     is_project_at_fault: bool = False
     """The check or set-up failed for a reason that is not the agent's work."""
-    is_conflict: bool | None = None
-    """Whether the merge failed on a conflict. None from a released engine, which lacks `SendBackTasks` too."""
+    is_conflict: bool = False
 
 
 @frozen

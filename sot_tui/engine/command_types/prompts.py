@@ -7,7 +7,6 @@ from typing import Self
 
 from sot_tui.agents.prompts.attachments import AttachmentPart  # noqa: TC001  (a command is read by its types)
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
-from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import (
     READS,
     USER_ONLY,
@@ -39,8 +38,8 @@ class SendPromptResult(CommandResult):
 
     @property
     def reason(self) -> str:
-        """Why the prompt was not sent, as a clause. Released engines send that only as part of `message`."""
-        return self.refusal or released_texts.read_prompt_refusal(self.message)
+        """Why the prompt was not sent, as a clause."""
+        return self.refusal or self.message
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -162,7 +161,7 @@ class AttachmentReport(CommandResult):
     as_paths: bool = False
     """An attachment would arrive as a path, although the agent may attach it when it is typed."""
     paths: tuple[str, ...] = ()
-    """Where each attachment is, once it is uploaded. Older engines do not say."""
+    """Where each attachment is, once it is uploaded."""
 
     @classmethod
     def failure(cls, reason: str) -> Self:

@@ -10,10 +10,12 @@ from dataclasses import field
 from typing import Self
 
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
-from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import USER_ONLY, WRITES, Command, CommandOutcome, CommandResult
 from sot_tui.engine.command_types.frozen_dataclass import frozen
 from sot_tui.engine.command_types.terminals import UsesCallerEnvironment
+
+NO_GITHUB_REMOTE = "no_github_remote"
+"""A value of `PullRequestJobProgress.cause`."""
 
 MAX_PLAN_LINES = 1000
 """The longest plan that the dashboard accepts. A plan is never shortened, because it must list every commit."""
@@ -40,8 +42,8 @@ class PullRequestPreview:
     is_merged: bool = False
     blocker: str = ""
     fix_prompt: str = ""
-    quoted_lines: int | None = None
-    """How many lines at the start of `body` come from the conversation. None from earlier releases."""
+    quoted_lines: int = 0
+    """How many lines at the start of `body` come from the conversation."""
 
 
 @frozen
@@ -73,8 +75,7 @@ class PullRequestJobProgress(CommandResult):
 
     @property
     def is_not_on_github(self) -> bool:
-        cause = self.cause or released_texts.read_pull_request_refusal_cause(self.message)
-        return cause == released_texts.NO_GITHUB_REMOTE
+        return self.cause == NO_GITHUB_REMOTE
 
     @classmethod
     def failure(cls, reason: str) -> Self:

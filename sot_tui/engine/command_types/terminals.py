@@ -8,7 +8,6 @@ from typing import Self
 from sot_tui.agents import catalog
 from sot_tui.agents.conversations import PastConversation  # noqa: TC001  (the socket reads a command by its types)
 from sot_tui.base.json_values import OMITTED_IF_EMPTY, json_keys
-from sot_tui.engine.command_types import released_texts
 from sot_tui.engine.command_types.command import (
     READS,
     WRITES,
@@ -18,6 +17,10 @@ from sot_tui.engine.command_types.command import (
     ResultWithErrorField,
 )
 from sot_tui.engine.command_types.frozen_dataclass import frozen
+
+NAME_TAKEN = "name_taken"
+NO_BASE = "no_base"
+"""Values of `StartRowResult.cause`."""
 
 
 @json_keys(succeeded="good", message="sentence")
@@ -43,22 +46,15 @@ class StartRowResult(CommandResult):
     @property
     def is_name_taken(self) -> bool:
         """Whether no worktree was created because its branch or folder exists already."""
-        return self._get_worktree_cause() == released_texts.NAME_TAKEN
+        return self.code == "no_worktree" and self.cause == NAME_TAKEN
 
     @property
     def is_base_missing(self) -> bool:
-        return self._get_worktree_cause() == released_texts.NO_BASE
+        return self.code == "no_worktree" and self.cause == NO_BASE
 
     @property
     def missing_program(self) -> str:
-        if self.code != "unsupported_agent_on_this_host":
-            return ""
-        return self.cause or released_texts.read_missing_program(self.message)
-
-    def _get_worktree_cause(self) -> str:
-        if self.code != "no_worktree":
-            return ""
-        return self.cause or released_texts.read_worktree_refusal_cause(self.message)
+        return self.cause if self.code == "unsupported_agent_on_this_host" else ""
 
     @classmethod
     def failure(cls, reason: str) -> Self:
@@ -193,8 +189,8 @@ class FolderSuggestions(ResultWithErrorField):
     """The extra arguments that are remembered for that project, by agent."""
     prefers_worktree: bool = False
     """Whether that project's last agent got a new worktree."""
-    can_share: bool | None = None
-    """Whether several agents may work in that project's folder. None from an engine that is too old for that."""
+    can_share: bool = False
+    """Whether several agents may work in that project's folder."""
     prefers_sandbox: bool = False
     """Whether that project's last plan used the agents' sandboxes, which its next one then does too."""
 

@@ -108,7 +108,6 @@ class VersionTracker:
 
     async def run(self, mark_healthy: Callable[[], None]) -> None:
         core = self._core
-        core.update_fleet(keeps_decisions=True)
         async with self._store:  # before the terminals are listed, or a rejected task would look stopped
             pass
         await core.get(TurnCounter).load()

@@ -23,7 +23,7 @@ from sot_tui.engine.machines import decoding
 from sot_tui.engine.machines.remote_terminal import OPENING_REQUESTS, RemoteTerminal
 from sot_tui.engine.machines.ssh_connection import MachineListeners, SshDaemonConnection
 from sot_tui.engine.service_supervisor import cancel_and_wait, wait_for_event
-from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, RequestNotSent, UnknownToDaemon
+from sot_tui.engine.window.window_client import CollectedReply, DaemonRefusal, RequestNotSent
 from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.wire.machines import command_log, handshake
@@ -312,8 +312,6 @@ class RemoteEngineClient:
     async def _decode_result[T](self, connection: SshDaemonConnection, command: Command[T], reply: CollectedReply) -> T:
         try:
             return await connection.receive_result(command, reply)
-        except UnknownToDaemon:
-            return command.build_old_engine_refusal(handshake.describe_missing_feature(self.machine, self._daemon))
         except DaemonRefusal as error:
             return command.build_failure(f"{self.machine.name}: {sanitize_line(str(error))}")
         except (ValueError, TypeError) as error:

@@ -164,7 +164,7 @@ def _add_request_plans(previews: list[MergePreview], ordered: list[MergePlan]) -
 
 
 def _list_methods(plan: MergePlan) -> tuple[str, ...]:
-    """Return the methods that a plan is described for. The first is the one that released dashboards assume."""
+    """Return the methods that a plan is described for. The first is that of `MergePreview.forecast`."""
     return (plans.SQUASH,) if plan.for_request else (plans.MERGE, plans.SQUASH, plans.REBASE)
 
 

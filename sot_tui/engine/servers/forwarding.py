@@ -52,7 +52,6 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
         caller_pid=0,
         base=branch.name if survey.commits else "",
         try_base=request.try_base and is_current,
-        usual_way=request.usual_way if survey.guards else None,  # an older engine refuses the field
     )
     plan = _request_plan(server, forwarded)
     if not request.preview:
@@ -62,10 +61,10 @@ def forward_plan(server: Server, request: PlanTasks, draft: TaskPlan, attachment
     if not survey.commits:  # the server has judged another branch in place of this one
         superseded.add(BASE_LACKS.topic)
     warnings = (*own_warnings, *(warning for warning in plan.warnings if warning.topic not in superseded))
-    if survey.guards:  # the comparison has named each of home's commands that is not approved there
-        own_settings = guards.read_own_guards(branch.project).settings
-        repeated = [NOT_APPROVED.get(key) for key, value in own_settings if value]
-        warnings = tuple(warning for warning in warnings if warning not in repeated)
+    # The comparison has named each of home's commands that is not approved there.
+    own_settings = guards.read_own_guards(branch.project).settings
+    repeated = [NOT_APPROVED.get(key) for key, value in own_settings if value]
+    warnings = tuple(warning for warning in warnings if warning not in repeated)
     if plan.base and not is_current:
         unsent = pluralize(proposing.count_unsent_commits(branch, survey), "new commit")
         plan = replace(plan, base=f"your {branch.name}, which is sent with the plan ({unsent})")

@@ -22,8 +22,14 @@ from sot_tui.base.paths import split_worktree_path
 from sot_tui.caller import identity, spawning, start_defaults
 from sot_tui.caller.handle_owners import AddressOwnerLookup
 from sot_tui.comm import names, registry
-from sot_tui.engine.command_types.released_texts import NAME_TAKEN, NO_BASE
-from sot_tui.engine.command_types.terminals import FOLDERS_LIMIT, BranchSuggestions, CreateRow, FolderSuggestions
+from sot_tui.engine.command_types.terminals import (
+    FOLDERS_LIMIT,
+    NAME_TAKEN,
+    NO_BASE,
+    BranchSuggestions,
+    CreateRow,
+    FolderSuggestions,
+)
 from sot_tui.engine.terminals import launch, sharing, start_checks
 from sot_tui.engine.terminals.environment import agent_accounts
 from sot_tui.engine.terminals.row import NewTerminalSpec, Row, TerminalRequestRefused

@@ -66,12 +66,9 @@ def compare_agent(usual: UsualWay, agent: TaskAgent, *, is_guarded: bool | None)
         yield WeakerGuard(warning, warnings.RAN_WITHOUT_ASKING)
 
 
-def compare_projects(usual: ProjectGuards, actual: ProjectGuards | None, machine: str) -> Iterator[PlanWarning]:
-    """Compare a project with its copy. `actual` is None if the server's release does not report its guards."""
-    if actual is None:
-        yield warnings.warn_of_unknown_guards(machine)
-    else:
-        theirs = dict(actual.settings)
-        for key, value in usual.settings:
-            if value and value != theirs.get(key):  # a setting that only the copy has is no loss
-                yield warnings.warn_of_other_setting(machine, key, value, theirs.get(key))
+def compare_projects(usual: ProjectGuards, actual: ProjectGuards, machine: str) -> Iterator[PlanWarning]:
+    """Compare a project with its copy."""
+    theirs = dict(actual.settings)
+    for key, value in usual.settings:
+        if value and value != theirs.get(key):  # a setting that only the copy has is no loss
+            yield warnings.warn_of_other_setting(machine, key, value, theirs.get(key))

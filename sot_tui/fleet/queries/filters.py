@@ -81,7 +81,7 @@ def _matches_term(term: FilterTerm, entry: AgentListEntry, status: AgentDisplayS
         section = entry.sort_key.section
         words = [section.label, section.name.lower(), check.state.value if check else ""]
         if section in UNMERGED_SECTIONS:
-            # Releases listed such work as a need until it was seen, and then under the other names.
+            # Such work counts as a need until it is seen, and then as inactive.
             words += ["unmerged", "needs"] if entry.why else ["unmerged", "inactive", "quiet"]
         return any(word.startswith(term.text) for word in words)
     states = (entry.state.value, status.word, entry.state_label.lower(), choose_sign(entry).word)

@@ -120,8 +120,6 @@ class Fleet(NamedTuple):
     """The planned tasks that have an agent, by that agent's id."""
     decisions: Mapping[str, Decision] = MappingProxyType({})
     """What the user has accepted or rejected, by `AgentView.task_id`."""
-    keeps_decisions: bool = False
-    """The engine stores acceptances. With an earlier release, each dashboard keeps them among its marks."""
     shell_landings: tuple[str, ...] = ()
     """The work folders that `sot-tui merge` is landing now. They are not in the merge queue."""
     turns: Mapping[str, AgentTurn] = MappingProxyType({})

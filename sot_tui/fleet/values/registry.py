@@ -38,8 +38,6 @@ class RegistryEntry(NamedTuple):
     status_at: str = ""
     is_malformed: bool = False
     """The registry's value for this handle is not a JSON object."""
-    label: str = ""
-    """Always empty. The field is part of the released window protocol."""
     question: str | None = None
     """`question` and `waiting` are facts that outlast a turn, regardless of the state; None if unset."""
     waiting: str | None = None

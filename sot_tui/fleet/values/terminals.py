@@ -86,7 +86,6 @@ class RowSnapshot(NamedTuple):
     shell_command: str = ""
     """What a shell runs, also in its background, such as `npm run dev`. It may hold secrets, so it is never pushed."""
     created_at: float | None = None
-    """When the terminal was made; None from an older engine."""
     is_held: bool = False
     """The agent waits for the user, because it would not get its environment back. `start_error` says why."""
 

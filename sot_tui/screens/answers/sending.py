@@ -92,7 +92,7 @@ async def send_answer(
             return make_too_late_to_answer_outcome(line)
     except SotError as error:
         return CommandOutcome(succeeded=False, message=error.message)
-    message = outcome.format_with_name(line.caption, line.agent.mention, row.label if row else "")
+    message = outcome.format_with_name(line.caption, line.agent.mention)
     for path in question.request.paths:
         message = message.replace(path, make_relative(path, question.project))
     return CommandOutcome(outcome.succeeded, message)

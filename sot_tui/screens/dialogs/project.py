@@ -288,7 +288,7 @@ async def ask_if_due(
     worker. For a server's copy, `own` is the question of the project here.
     """
     question = (await machine.client.run_command(ReadProjectQuestion(folder, only_if_due=True))).question
-    if question is None or not screen.is_open:  # an older engine, or an error that the next step reports
+    if question is None or not screen.is_open:  # the next step reports any error
         return None
     # A merge's plan shows the set-up, so there it needs no approval beforehand.
     is_setup_open = for_new_worktree and not question.is_setup_approved

@@ -92,7 +92,7 @@ class ConversationHistoryScreen(HistoryBrowser):
         hit = self.hits[key]
         terms = self.search_terms
         client = get_client_if_machine_is_remote(self.machine_state)
-        if not logs.has_transcript_reader(hit.agent):  # a newer version on another machine may know more agents
+        if not logs.has_transcript_reader(hit.agent):  # another machine may name any agent
             return Transcript("", excerpt=(TranscriptEntry(NOTE, hit.text),), search_terms=terms)
         line = hit.line if terms else 0
         return Transcript(hit.agent, hit.path, hit.id, line=line, search_terms=terms, remote_client=client)

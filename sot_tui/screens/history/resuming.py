@@ -17,7 +17,6 @@ from sot_tui.fleet import explanation
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.terminals import describe_how_program_ended, occupies_folder
 from sot_tui.screens.dialogs.confirm import ChoiceDialog, ConfirmDialog, Dangerous
-from sot_tui.screens.start_form.form import TOO_OLD_TO_SHARE
 from sot_tui.screens.start_form.starter import start_with_free_worktree_name
 
 if TYPE_CHECKING:
@@ -221,8 +220,6 @@ async def _ask_how_to_resume_in_occupied_folder(
             "Continues in this folder too. The agents work on the same files.",
             replace(request, shares_folder=True),
         )
-    elif folders.can_share is None:
-        explanations["Share"] = f"{TOO_OLD_TO_SHARE}."
     question = f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} already running in this folder"
     verbs = list(requests)
     choice: int = await screen.push_screen_and_await_result(

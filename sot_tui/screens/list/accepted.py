@@ -89,7 +89,7 @@ def describe_rejection(state: MachineState, line: AgentListEntry, usual: str) ->
 
 
 async def reopen(state: MachineState, line: AgentListEntry) -> CommandOutcome:
-    """Take back a rejection. For an acceptance, `withdraw` also works with an engine of an earlier release."""
+    """Take back a decision that the engine has stored. `withdraw` also covers an acceptance that is still a mark."""
     return await state.dashboard.get_machine(line).client.run_command(ReopenTask(line.agent.id))
 
 
@@ -134,7 +134,7 @@ def hand_over_marks(state: MachineState) -> None:
     for line in dashboard.all_agents.entries.values():
         if line.mark.accepted and line.identity not in dashboard.decisions_being_sent:
             machine = dashboard.get_machine(line)
-            is_ready = machine.fleet.keeps_decisions and machine.fleet.is_host and not machine.outage
+            is_ready = machine.fleet.is_host and not machine.outage
             if is_ready and line.has_result and find_git_status(machine.fleet, line):
                 _send(state, line, _hand_over_mark(state, line))
 

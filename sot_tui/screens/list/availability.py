@@ -114,7 +114,7 @@ class ActionAvailability:
         selection = self._selection
         line = selection.selected_entry
         machine = selection.selected_agent_machine_state
-        if line is None or selection.marked_entries or self._pane.is_entered or not machine.fleet.keeps_decisions:
+        if line is None or selection.marked_entries or self._pane.is_entered:
             return None
         if line.agent.work_folder in machine.fleet.missing_folders:
             return None  # a rejection is about files, so the key goes on to offer Discard

@@ -67,7 +67,7 @@ class _AgentToEnd(NamedTuple):
 
     @property
     def busy_shells(self) -> list[RowSnapshot]:
-        """The shells that outlive the agent. An older engine reports no command, and closes them all."""
+        """The shells that outlive the agent."""
         return [shell for shell in self.shells if shell.shell_command]
 
     @property
@@ -145,7 +145,6 @@ async def end_agents(
 
 
 async def _plan_discard(agent: _AgentToEnd, git: GitStatus) -> DiscardPreview:
-    """Ask what discarding would do. An older engine cannot tell, but still refuses to lose anything."""
     ending = tuple(row.id for row in (agent.terminal, *agent.shells) if row)
     return await agent.machine.client.run_command(PlanDiscard(git.top, agent.entry.agent.address, ending))
 

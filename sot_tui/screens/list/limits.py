@@ -65,7 +65,7 @@ async def continue_stopped_agents(screen: BaseScreen[None], line: AgentListEntry
 async def _continue_before_reset(
     screen: BaseScreen[None], machine_state: MachineState, line: AgentListEntry | None, limited: list[AgentView]
 ) -> None:
-    """Offer to continue at the reset. Once that is arranged, or refused by an older engine, offer to try now."""
+    """Offer to continue at the reset. Once that is arranged, offer to try now."""
     now = machine_state.now()
     reset_times = dict.fromkeys(usage.format_local_time(agent.status(now).until, now) for agent in limited)
     resets = ("Resets", ", ".join(reset_times))
@@ -86,10 +86,8 @@ async def _continue_before_reset(
             command = ContinueStoppedAgents(only=only, at_reset=True)
         else:
             command = ContinueStoppedAgents(early=True)
-        outcome = await machine_state.client.run_command(command)
-        machine_state.show_command_result(outcome)
-        if outcome.succeeded:
-            return
+        await machine_state.run_and_report(command)
+        return
     facts = (resets, ("Stopped", pluralize(len(limited), "agent")))
     dialog = ConfirmDialog(machine_state, "The limit has not reset yet. Try anyway?", facts, "Continue")
     if await screen.push_screen_and_await_result(dialog):

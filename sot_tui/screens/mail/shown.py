@@ -5,7 +5,7 @@ from __future__ import annotations
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from sot_tui.screens.mail import engine_calls
+from sot_tui.engine.client import MarkMessagesShown
 
 if TYPE_CHECKING:
     from sot_tui.engine.client import InboxMessage
@@ -66,4 +66,4 @@ class ShownMessages:
 
 
 async def _mark_shown(machine: MachineState, messages: tuple[InboxMessage, ...]) -> None:
-    machine.show_command_result(await engine_calls.mark_shown(machine, messages))
+    machine.show_command_result(await machine.client.run_command(MarkMessagesShown(messages)))

@@ -257,7 +257,7 @@ class ThreadPane(Vertical):
             _, question_id, _ = questions.split_message(question.text)
             outcome = await machine.client.run_command(AnswerAgentRequest(question_id, (number,)))
             name = self._get_book(machine).look_up(question.sender).name
-            message = outcome.format_with_name(name, f"@{question.sender}", "")
+            message = outcome.format_with_name(name, f"@{question.sender}")
             machine.show_command_result(CommandOutcome(outcome.succeeded, message))
 
     @property

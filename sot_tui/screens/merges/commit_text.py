@@ -58,7 +58,7 @@ def suggest_message(plan: PlannedMerge) -> str:
 def list_commands(plan: PlannedMerge) -> list[tuple[str, str]]:
     """Return the project's commands and the git hooks that the commit runs."""
     facts = plan.description.facts
-    commands = [facts[position] for position in plan.description.get_digest().commands]
+    commands = [facts[position] for position in plan.description.digest.commands]
     return commands + [(label, text) for label, text in facts if label == "Hooks"]
 
 

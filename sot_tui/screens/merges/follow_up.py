@@ -90,8 +90,7 @@ async def send_back(screen: BaseScreen[Any], machine: MachineState, failed: Merg
     fault = next((output.error for output in outputs.values() if output.error), "")
     if fault:
         return CommandOutcome.failure(fault)
-    # An older engine does not report `is_conflict` and cannot send tasks back, so only this one gets its prompt.
-    if not staying or outputs[failed].is_conflict is None:
+    if not staying:
         return await send_fix_prompt(machine, failed.agent_id, outputs[failed].fix_prompt, failed.id)
     lines = ((machine.find_agent_list_entry(merge.agent_id), merge) for merge in staying)
     reasons = (f"{line.caption if line else merge.name}: {omit_own_title(merge)}" for line, merge in lines)
@@ -104,7 +103,7 @@ async def send_back(screen: BaseScreen[Any], machine: MachineState, failed: Merg
         dialog = ConfirmDialog(machine, question, facts, "Send back", focus_confirm=True)
         if not await screen.push_screen_and_await_result(dialog):
             return None
-    tasks = (TaskToSendBack(merge.agent_id, item.fix_prompt, bool(item.is_conflict)) for merge, item in outputs.items())
+    tasks = (TaskToSendBack(merge.agent_id, item.fix_prompt, item.is_conflict) for merge, item in outputs.items())
     return await machine.client.run_command(SendBackTasks(staying[0].id, tuple(tasks)))
 
 

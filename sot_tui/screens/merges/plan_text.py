@@ -113,14 +113,14 @@ def _list_command_facts(proposal: MergeProposal) -> list[tuple[str, str]]:
     for merge in proposal.planned_merges:
         if proposal.is_summary and merge.preview.are_commands_approved:
             continue
-        positions = merge.description.get_digest().commands
+        positions = merge.description.digest.commands
         facts += [fact for position, fact in enumerate(merge.description.facts) if position in positions]
     return list(dict.fromkeys(facts))
 
 
 def _list_visible_facts(proposal: MergeProposal, merge: PlannedMerge) -> list[tuple[str, str]]:
     """Return the facts of one planned merge, without those that are hidden or that the summary already has."""
-    digest = merge.description.get_digest()
+    digest = merge.description.digest
     hidden: set[int] = set()
     if not proposal.shows_details:
         hidden.update(digest.routine)
@@ -164,7 +164,7 @@ def _describe_outcome(merge: PlannedMerge, *, is_titled: bool) -> str:
     """Return what the target gains and what becomes of the worktree. Empty if it is blocked or only commits."""
     description = merge.description
     target = merge.shown.target
-    digest = description.get_digest()
+    digest = description.digest
     if description.blocker or digest.is_in_place:
         return ""
     sentences = []
@@ -273,9 +273,6 @@ def _render_note(note: str, width: int) -> Content:
 
 def _describe_manner(merges: list[PlannedMerge]) -> str:
     """Return the words that say how several tasks land, such as "after one check"."""
-    # Only an older engine makes no forecast, and it merges the tasks one after the other.
-    if not all(merge.preview.forecast for merge in merges):
-        return "in turn, as that machine's version does"
     is_checked = any(merge.shown.check for merge in merges)
     secs = max((merge.preview.check_secs for merge in merges), default=0)
     return describe_check(is_checked=is_checked, secs=secs)
@@ -286,7 +283,7 @@ def _list_notes(proposal: MergeProposal, landing: list[PlannedMerge]) -> list[st
     names = _quote_names(proposal)
     notes = [f"{names[merge.preview.agent]}: {merge.preview.doubts}" for merge in landing if merge.preview.doubts]
     for merge in landing:
-        warnings = (merge.description.facts[position] for position in merge.description.get_digest().warnings)
+        warnings = (merge.description.facts[position] for position in merge.description.digest.warnings)
         notes += (f"{names[merge.preview.agent]} {label.lower()} {text}" for label, text in warnings)
     notes += [f"{names[preview.agent]} leaves out {work}" for preview, _, _ in landing for work in preview.stray_work]
     projects = dict.fromkeys(merge.shown.repository for merge in landing)

@@ -13,8 +13,6 @@ from sot_tui.screens.actions import KeyContext, key_label_for
 from sot_tui.work.merges.plan import MERGE, PULL_REQUEST, REBASE, SQUASH
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
-
     from sot_tui.engine.client import MergePreview, MergeVariantPreview, UserConfirmedMergePlan
 
 ONE_EACH = "each"
@@ -119,7 +117,7 @@ class MergeProposal:
             self._leave_out_projects_with_requests()
         mergeable = [preview for preview in self.previews if preview.shown]
         if mergeable and is_first_plan:
-            self.method = _choose_default_method(mergeable, self.available_methods)
+            self.method = _choose_default_method(mergeable)
             # Uncommitted files may be the user's own, or scratch files, so they are left out unless there is a reason.
             self.commits_leftovers = not self.has_commits or any(map(_needs_leftovers, self.planned_merges))
 
@@ -155,7 +153,7 @@ class MergeProposal:
         projects = self._group_by_project()
         if not (self.keeps_own_methods and is_local and len(projects) > 1):
             return dict.fromkeys(projects, self.method)
-        return {project: _choose_default_method(previews, ()) for project, previews in projects.items()}
+        return {project: _choose_default_method(previews) for project, previews in projects.items()}
 
     def differs_apart_from_own_commit(self, previews: tuple[MergePreview, ...]) -> bool:
         """Return whether newer plans differ from these, other than by the commit that "commit first" asked for.
@@ -249,14 +247,11 @@ class MergeProposal:
 
     @property
     def available_methods(self) -> list[str]:
-        """The methods to offer. Several tasks can share a pull request only if the engine can combine them."""
         methods = [MERGE, SQUASH, REBASE]
-        can_combine = any(preview.can_combine for preview in self.previews)
-        can_push = can_combine or any(preview.can_open_pull_request for preview in self.previews)
-        if can_combine or (can_push and self.is_for_single_agent):
+        if any(preview.can_combine for preview in self.previews):
             methods.append(PULL_REQUEST)
-        if can_push and not self.is_for_single_agent and not self.carried:
-            methods.append(ONE_EACH)
+            if not self.is_for_single_agent and not self.carried:
+                methods.append(ONE_EACH)
         return methods
 
     @property
@@ -333,17 +328,9 @@ class MergeProposal:
     def _get_forecast(self, merge: PlannedMerge) -> LandingForecast:
         preview, _, description = merge
         for_method = next((item for item in preview.method_forecasts if item.method == description.method), None)
-        source = for_method or preview
-        forecast = source.forecast_if_committed if self.commits_leftovers else source.forecast
-        if forecast is None:
-            # An older engine makes no forecast, so one is built from its warning.
-            warning = preview.warning_if_committed if self.commits_leftovers else preview.warning
-            return LandingForecast(problem=description.blocker or warning, has_changes=description.has_commits)
-        # On conflicts the forecast decides, because it has tried the task on top of the earlier ones.
-        if forecast.stays or description.has_conflicts:
-            return forecast
-        # A released engine tries a plain merge, so it misses problems that only the chosen method has.
-        return forecast._replace(problem=description.blocker)
+        if for_method is None:  # the task was planned alone
+            return LandingForecast(problem=description.blocker, has_changes=description.has_commits)
+        return for_method.forecast_if_committed if self.commits_leftovers else for_method.forecast
 
     @property
     def reason_no_merge_can_start(self) -> str:
@@ -441,13 +428,12 @@ class MergeProposal:
         return f"To include uncommitted files, {action}"
 
 
-def _choose_default_method(previews: list[MergePreview], available: Collection[str]) -> str:
+def _choose_default_method(previews: list[MergePreview]) -> str:
     methods = [preview.default_method for preview in previews if preview.default_method in VERBS]
-    if PULL_REQUEST not in methods:
-        # A task with nothing to merge always says "merge", whatever its project's method is, so any other wins.
-        return next((method for method in methods if method != MERGE), MERGE)
-    # An older engine cannot combine several tasks in one pull request.
-    return ONE_EACH if ONE_EACH in available and PULL_REQUEST not in available else PULL_REQUEST
+    if PULL_REQUEST in methods:
+        return PULL_REQUEST
+    # A task with nothing to merge always says "merge", whatever its project's method is, so any other wins.
+    return next((method for method in methods if method != MERGE), MERGE)
 
 
 def _needs_leftovers(merge: PlannedMerge) -> bool:

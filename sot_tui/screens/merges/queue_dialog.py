@@ -121,7 +121,7 @@ def _describe_finished_merge(
         parts.append(f"Merged without it: {'; '.join(merged)}")
     key = key_label_for("reply", KeyContext.MERGE_QUEUE)
     staying = follow_up.list_tasks_to_send_back(*item)
-    if len(staying) > 1 and output.is_conflict is not None:
+    if len(staying) > 1:
         parts.append(f"{key} sends the {len(staying)} unmerged tasks back to their agents.")
     elif output.fix_prompt and item.merge.state is MergeState.FAILED:
         parts += [f"{key} sends this prompt:", output.fix_prompt]

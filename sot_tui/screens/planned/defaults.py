@@ -22,9 +22,7 @@ def fill_in_defaults(request: PlanTasks, plan: TaskPlan) -> PlanTasks:
     if request.source and read_text:
         request = replace(request, source=request.source._replace(text=read_text))
     if request.time_limit is None and plan.time_limit is not None:
-        # An engine of 0.4.0 sends only the value, and not whether the settings have one.
-        is_from_settings = plan.is_time_limit_set or plan.time_limit > 0
-        request = replace(request, time_limit=plan.time_limit if is_from_settings else TIME_LIMITS[0])
+        request = replace(request, time_limit=plan.time_limit if plan.is_time_limit_set else TIME_LIMITS[0])
     if not request.tries and any(task.has_worktree for task in plan.tasks):
         request = replace(request, tries=DEFAULT_TRIES)
     # The engine may have taken the sandbox from the project's last plan.

@@ -329,8 +329,6 @@ class TaskDecisions(ActionGroup):
         # Rejecting stops an agent at work, which cannot be undone, so that needs the list's confirmation.
         if not (line.task_status and line.has_page):
             return f"{line.caption} has no result to reject. {how_to_end}"
-        if not self.machine_state.fleet.keeps_decisions:
-            return f"Its background service is too old to reject tasks. {how_to_end}"
         return ""
 
     def _explain_why_nothing_can_be_undone(self) -> str:

@@ -59,7 +59,7 @@ class _SecretsDialog(ConfirmDialog):
 async def find_sent_project(machine: MachineState, folder: str) -> str | None:
     """Return the folder here that a server's folder stands for, if any. Raises no error.
 
-    A window that shows only the server knows no project here, and neither does an engine of an earlier release.
+    A window that shows only the server knows no project here.
     """
     if not machine.name or machine.dashboard.only_machine:
         return None

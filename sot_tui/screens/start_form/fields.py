@@ -345,7 +345,7 @@ class StartFormFields:
             is_in_git=suggestions.folders.in_git if suggestions.project else None,
             is_in_use=bool(suggestions.find_agent_working_in_folder()),
             was_last_choice=bool(suggestions.project) and suggestions.folders.prefers_worktree,
-            can_share=bool(suggestions.folders.can_share),
+            can_share=suggestions.folders.can_share,
         )
         self._groups["where"].set_selected(where, is_provisional=not self._is_location_known)
         if where == WORKTREE:

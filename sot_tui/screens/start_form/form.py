@@ -32,7 +32,6 @@ HERE = "here"
 WORKTREE = "worktree"
 FOLDER_IN_USE_CODES = frozenset({"duplicate_root", "label_in_use", "handle_in_use"})
 """Error codes which mean that the folder already has an agent."""
-TOO_OLD_TO_SHARE = "The background service is too old to share a folder; update and restart it"
 
 EXAMINED_CHARS = 20_000
 """How much of the task is read at each key, to tell whether it is a list."""
@@ -360,8 +359,6 @@ def explain_start_failure(
 def _explain_folder_in_use(occupant: str, folders: FolderSuggestions) -> FormError:
     field, other = ("where", "a new worktree") if folders.in_git else ("folder", "another folder")
     advice = f"In use by {occupant}. Start in {other}"
-    if folders.can_share is None:
-        return FormError(field, f"{advice}. {TOO_OLD_TO_SHARE}")
     if folders.can_share and folders.in_git:
         return FormError(field, f'{advice}, or choose "this folder" to share it')
     if folders.can_share:

@@ -186,7 +186,7 @@ class StartFormSuggestions:
 
     async def _load_shell_warning(self, machine: MachineState, project: str) -> None:
         outcome = await machine.client.run_command(ListShellWarnings(project))
-        if outcome.succeeded and outcome.message and self._dialog.is_open:  # an older engine does not know the command
+        if outcome.succeeded and outcome.message and self._dialog.is_open:
             self._shell_warnings[machine.name, project] = outcome.message
             self._on_branches_loaded()
 

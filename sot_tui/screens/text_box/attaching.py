@@ -80,11 +80,10 @@ class Destination(NamedTuple):
         if not syntax.find_references(text):
             return syntax.has_quotation(text)  # which would otherwise be taken for somebody else's words
         report = await self.client.run_command(CheckAttachments(self.target, text))
-        # An older engine fails this check. An attachment is then an error, but an @mention can still go as plain text.
-        if not report.succeeded and syntax.list_attachments(text):
+        if not report.succeeded:
             raise RefusedError(report.message)
         await self._upload_missing(text, report)
-        return report.succeeded
+        return True
 
     async def upload_for_pasting(self, attachments: list[syntax.Attachment]) -> dict[syntax.Attachment, str]:
         """Upload files, and return their paths on the agent's machine. Raises RefusedError."""
@@ -94,7 +93,7 @@ class Destination(NamedTuple):
         if not report.succeeded:
             raise RefusedError(report.message)
         if len(report.paths) != len(distinct):
-            raise RefusedError("its sot-tui is too old for this. Use the prompt box, or upgrade it")
+            raise RefusedError("the reply is not understood")
         await self._upload_missing(text, report)
         return dict(zip(distinct, report.paths, strict=True))
 

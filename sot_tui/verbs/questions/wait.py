@@ -278,8 +278,6 @@ class RemoteAgentWaiter(AgentWaiter):
         checked = reply.get("checked")
         if self._awaits_check and isinstance(checked, dict):
             reply = checked
-        elif self._awaits_check and reply.get("outcome") != "ended":
-            raise RefusedError(f"--check needs a newer sot-tui on {self._agent.session.machine.name}")
         self._state = get_str(reply, "status")
         outcome = get_str(reply, "outcome")
         return AgentWaitResult(outcome, get_str(reply, "text")) if outcome in EXIT_CODES else None

@@ -15,7 +15,6 @@ from sot_tui.verbs import send
 from sot_tui.verbs.shared.console import print_result
 from sot_tui.wire import endpoints
 from sot_tui.wire.local_engine import NOT_JOINED, NOT_RUNNING, EngineRefusal, LocalEngineClient
-from sot_tui.wire.prompts import send_prompt
 from sot_tui.work.merges.context import MergeFailureReason, MergeResult
 
 if TYPE_CHECKING:
@@ -44,7 +43,7 @@ def send_task_to_agent(home: CommHome, caller: SessionIdentity, agent: AgentView
     """Send a task as the user's prompt or, failing that, as a message. Raises RefusedError."""
     engine = find_engine_for_user(home) if agent.accepts_prompts else None
     if engine:
-        print_result(sanitize_line(send_prompt(engine.run_command, agent.id, task)["sentence"]))
+        print_result(sanitize_line(engine.run_command("send_prompt", to=agent.id, text=task)["sentence"]))
     elif agent.is_registered:
         _send_task_as_message(home, caller, agent.address, task)
     else:

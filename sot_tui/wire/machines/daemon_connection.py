@@ -14,7 +14,7 @@ from sot_tui.base.errors import RefusedError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.comm import names
-from sot_tui.wire import client as wire, versions
+from sot_tui.wire import client as wire
 from sot_tui.wire.machines import command_log, handshake, ssh, untrusted
 from sot_tui.wire.machines.ssh import read_ssh_timeouts
 from sot_tui.wire.machines.status import MachineUnreachable
@@ -127,8 +127,6 @@ class RemoteDaemonConnection:
         """Send a request and return the response's payload."""
         self.connect()
         response = wire.DaemonResponse(self._send_and_read_response(op, payload, self._response_secs))
-        if response.is_unknown_op or response.error_code in versions.UNKNOWN_COMMAND_CODES:
-            raise RequestRefused(handshake.describe_missing_feature(self.machine, self.daemon))
         if response.error_message:
             raise RequestRefused(sanitize_line(response.error_message), response.error_code)
         return response.payload

@@ -10,7 +10,7 @@ import shlex
 
 from sot_tui.base import runner
 from sot_tui.base.errors import RefusedError
-from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
+from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.text import sanitize_line
 from sot_tui.wire.machines import ssh
 from sot_tui.wire.machines.greetings import MARK_LINE, PRINT_MARK, SKIP_GREETING
@@ -27,26 +27,19 @@ _OLDEST_VERSION = (2, 29)
 """The first git that can create a repository in either hash format."""
 _PROBE_SECS = 30.0
 _MAX_QUOTED_CHARS = 60
-_HAS_LFS_FILTER = "has-lfs-filter"
-_PROBE = f"git --version || exit; if git config filter.lfs.smudge >/dev/null; then echo {_HAS_LFS_FILTER}; fi"
 
 
 class RestrictedKeyError(RefusedError):
     """The user has chosen an ssh key that cannot run git."""
 
 
-class RemoteGit(NamedTuple):
-    """What a machine on which git works has said about it."""
+def require_git(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> str:
+    """Raise RefusedError with the cause unless projects can be sent to the machine's git.
 
-    greeting: str
-    """The first line that its shell prints, or ""."""
-    has_lfs_filter: bool
-
-
-def require_git(home: CommHome, environ: Mapping[str, str], machine: RemoteMachine) -> RemoteGit:
-    """Raise RefusedError with the cause unless projects can be sent to the machine's git."""
+    Return the first line that its shell prints, or "".
+    """
     name = machine.name
-    command = f"{PRINT_MARK}; exec sh -c {ssh.quote_for_login_shell(_PROBE)}"
+    command = f"{PRINT_MARK}; exec sh -c 'git --version'"
     try:
         probe = runner.run_program(ssh.build_ssh_command(home, environ, machine, command), _PROBE_SECS)
     except OSError as error:
@@ -63,7 +56,7 @@ def require_git(home: CommHome, environ: Mapping[str, str], machine: RemoteMachi
         raise RefusedError(f"{problem}: {ssh.build_ssh_exit_error(machine, probe.code, probe.stderr).message}")
     greeting, _, output = probe.stdout.decode("utf-8", "replace").partition(MARK_LINE.decode())
     _require_version(name, output)
-    return RemoteGit(_quote_first_line(greeting), has_lfs_filter=_HAS_LFS_FILTER in output.split())
+    return _quote_first_line(greeting)
 
 
 def _require_version(name: str, output: str) -> None:

@@ -47,10 +47,8 @@ def build_hello(own_host: str, *, is_dashboard: bool) -> dict[str, object]:
 def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> RemoteDaemonInfo:
     """Parse a remote daemon's response to the hello frame. Raises MachineUnreachable if it is incompatible."""
     response = wire.DaemonResponse(payload)
-    # A refusal gives the version under another key.
-    version = sanitize_line(
-        jsonline.get_str(payload, "app_version") or jsonline.get_str(payload, "backend_version"), 60
-    )
+    version_key = "backend_version" if response.error_message else "app_version"
+    version = sanitize_line(jsonline.get_str(payload, version_key), 60)
     if version or not response.error_message:
         releases.require_same_release(machine, version)
     if response.error_message:
@@ -60,11 +58,3 @@ def parse_hello_response(machine: RemoteMachine, payload: dict[str, Any]) -> Rem
     host = sanitize_line(jsonline.get_str(payload, "host"), 100)
     session = sanitize_line(jsonline.get_str(payload, "session_id"), 100)
     return RemoteDaemonInfo(version, host, session)
-
-
-def describe_missing_feature(machine: RemoteMachine, daemon: RemoteDaemonInfo) -> str:
-    """Return the message that tells the user to upgrade a machine whose daemon has refused a command as unknown."""
-    return (
-        f"{machine.name} runs sot-tui {daemon.version}, which cannot do this; "
-        f"`sot-tui machine add {machine.target}` upgrades it"
-    )

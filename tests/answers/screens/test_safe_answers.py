@@ -456,21 +456,13 @@ async def test_the_outcome_uses_the_name_in_the_list():
         assert one.widget_text("#message") == f"Sent “Yes” to {line.caption} (Bash)"
 
 
-@pytest.mark.parametrize(
-    ("good", "sent", "shown"),
-    [
-        (True, "sent “Yes” to {} (Bash)", "Sent “Yes” to {} (Bash)"),
-        (False, "FAILED -> {}: the disk is full", "FAILED -> {}: the disk is full"),
-    ],
-    ids=["older engine", "failed mail"],
-)
 @pytest.mark.slow
-async def test_an_outcome_that_is_only_a_sentence_uses_the_name_in_the_list(good, sent, shown):
+async def test_a_failed_mail_uses_the_name_in_the_list():
     async with open_scene(door()) as one:
         line = one.nav.selected_entry
-        one.engine.answers[AnswerAgentRequest] = CommandOutcome(good, sent.format(line.agent.mention))
+        one.engine.answers[AnswerAgentRequest] = CommandOutcome(False, f"FAILED -> {line.agent.mention}: disk full")
         await press(one, "1")
-        assert one.widget_text("#message") == shown.format(line.caption) != shown.format(line.agent.mention)
+        assert one.widget_text("#message") == f"FAILED -> {line.caption}: disk full"
 
 
 async def test_a_tile_of_the_wall_shows_the_request():

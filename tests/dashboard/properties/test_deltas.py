@@ -221,7 +221,6 @@ FIELDS = dict(  # noqa: C408  (the keys are keyword arguments)
     proposed_reviews=mapping(st.builds(Proposal, *[TEXT] * 4, NUMBER, tasks=st.just(()), reviewer=TEXT)),
     offers=mapping(st.builds(Offer, *[TEXT] * 5, NUMBER, st.tuples(st.builds(OfferedTask, TEXT, TEXT, TEXT)))),
     missing_folders=mapping(st.builds(MissingFolder, st.booleans(), st.booleans(), st.none())),
-    keeps_decisions=st.booleans(),
     allowed_request_ids=st.tuples(TEXT),
     absence=st.builds(Absence, TIME, TIME),
     last_lock_removal=st.none() | st.builds(RegistryLockRemoval, TEXT, TEXT, NUMBER),

@@ -16,7 +16,7 @@ from sot_tui.engine.client import (
     ReadProjectQuestion,
     StartRowResult,
 )
-from sot_tui.engine.command_types.terminals import released_texts
+from sot_tui.engine.command_types import terminals
 from sot_tui.fleet.planned.values import PROMPT_CHARS
 from sot_tui.screens.dialogs import project
 from sot_tui.screens.start_form import dialog as form_dialog, starter, suggestions as form_suggestions
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.guard
 SHOP = FolderSuggestions(project="/src/shop", in_git=True)
 QUESTION = ProjectQuestion("/src/shop", ProjectRecipe(), ProjectRecipe())
 FAILED = StartRowResult(succeeded=False, message="it did not start")
-NAME_TAKEN = StartRowResult(succeeded=False, message="taken", code="no_worktree", cause=released_texts.NAME_TAKEN)
+NAME_TAKEN = StartRowResult(succeeded=False, message="taken", code="no_worktree", cause=terminals.NAME_TAKEN)
 
 
 @pytest.mark.parametrize(

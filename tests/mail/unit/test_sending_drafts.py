@@ -146,10 +146,10 @@ async def test_prompt_that_cannot_arrive_as_written_is_not_sent(engine, window, 
 async def test_mention_attaches_a_file_only_in_the_users_own_words(engine, window):
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
     await sending.send_prompt_or_message(window, A, "@a.py", "a comment")
-    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, message="it is too old")
+    engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, message="it is offline")
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
     assert [command.attach for command in engine.commands_of_type(SendPrompt)] == [True, False, False]
-    assert "cannot be attached: it is too old" in await recipients.find_destination(window, A).fetch_warning("@a.py")
+    assert "cannot be attached: it is offline" in await recipients.find_destination(window, A).fetch_warning("@a.py")
 
 
 async def test_prompt_is_not_sent_if_an_attachment_upload_fails(engine, window):

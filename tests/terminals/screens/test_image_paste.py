@@ -143,10 +143,10 @@ async def test_ctrl_v_sends_the_clipboards_image_or_else_the_key(server, shot, m
         assert server.typed == [sent, KeyPress("a")]
 
 
-@pytest.mark.parametrize("reason", ["the disk is full", "its sot-tui is too old"])
+@pytest.mark.parametrize("reason", ["the disk is full", "the reply is not understood"])
 async def test_failed_upload_is_reported_and_loses_no_input(server, shot, reason):
     server.upload_outcome = CommandOutcome(succeeded=False, message=reason)
-    if "old" in reason:
+    if "reply" in reason:
         server.answers[CheckAttachments] = AttachmentReport(succeeded=True)
     async with typing_on(server) as one:
         await paste(one, shot)

@@ -44,11 +44,6 @@ def describe_lacking_files(machine: str, names: str) -> str:
     return f"The check on {machine} runs without {names}"
 
 
-def warn_of_unknown_guards(machine: str) -> PlanWarning:
-    problem = f"Whether {machine} has your check, set-up, sandbox and mode is unknown, since its sot-tui is older"
-    return PlanWarning(WEAKER.topic, problem, f"To upgrade it: sot-tui machine add {machine}")
-
-
 def warn_of_lost_sandbox(agent: str) -> PlanWarning:
     name = name_agent(agent)
     if get_adapter(agent).load_sandbox():

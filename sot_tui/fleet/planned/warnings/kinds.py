@@ -1,4 +1,4 @@
-"""Finds the kind of a warning, which may have come from an engine of another release."""
+"""Finds the kind of a warning, which may have come from another machine."""
 
 from __future__ import annotations
 
@@ -10,5 +10,5 @@ _BY_TOPIC: dict[str, WarningKind] = {kind.topic: kind for subject in _SUBJECTS f
 
 
 def get_kind(warning: PlanWarning) -> WarningKind:
-    """For a topic of a newer release, the kind only repeats the warning's own remedy."""
+    """For an unknown topic, the kind only repeats the warning's own remedy."""
     return _BY_TOPIC.get(warning.topic) or WarningKind(warning.topic)

@@ -11,7 +11,7 @@ class PlanWarning(NamedTuple):
     """Something that would stop planned tasks while nobody watches, or that guards them less than usual."""
 
     topic: str
-    """Names its `WarningKind`. Engines and dashboards of different releases exchange it, so it never changes."""
+    """Names its `WarningKind`. Programs read it, so it never changes."""
     problem: str
     remedy: str = ""
     """What the user can do about it. Empty where a dashboard and a command each give their own advice."""

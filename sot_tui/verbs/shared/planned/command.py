@@ -87,27 +87,20 @@ def _build_command_fields(
     args: ParsedArgs, request: SpawnRequest, source: TaskList | None, now: float
 ) -> dict[str, Any]:
     values = args.values_by_option_name
-    fields = {
+    return {
         "tasks": [] if source else [encode_value(ListedTask(request.task))],
+        "source": encode_value(source),
         "when": encode_value(parse_condition(values.get("--when", ""), now)),
         "tries": parse_tries(values.get("--tries", "")),
         "review": args.has_option("--review"),
+        "commands": args.has_option("--commands"),
         "agent": request.agent,
         "account": request.account,
         "arguments": request.arguments,
+        "mode": values.get("--mode", ""),
+        "shared_with": values.get("--share-with", ""),
+        "time_limit": parse_time_limit(values["--time-limit"]) if "--time-limit" in values else None,
     }
-    # The remaining fields are sent only when used, because an older engine refuses a field that it does not know.
-    if source:
-        fields["source"] = encode_value(source)
-    if args.has_option("--commands"):
-        fields["commands"] = True
-    if "--mode" in values:
-        fields["mode"] = values["--mode"]
-    if "--share-with" in values:
-        fields["shared_with"] = values["--share-with"]
-    if "--time-limit" in values:
-        fields["time_limit"] = parse_time_limit(values["--time-limit"])
-    return fields
 
 
 def _print_confirmation(planned: tuple[PlannedTask, ...], count: int, machine: str) -> None:

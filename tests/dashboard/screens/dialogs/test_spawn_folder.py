@@ -71,10 +71,3 @@ async def test_folder_outside_git_is_shared_at_the_second_try():
         assert not (await submit(opened, "j n")).shares_folder
         await opened.until(lambda: "again to share it" in opened.widget_text("#spawn-result"))
         assert (await submit(opened, "")).shares_folder
-
-
-async def test_form_says_that_an_older_daemon_cannot_share():
-    async with open_scene({"a": "o", "b": "o"}) as opened:
-        refuse_starts(opened, in_git=True)
-        assert not (await submit(opened, "j n tab tab tab left")).shares_folder
-        await opened.until(lambda: "too old to share" in opened.widget_text("#spawn-result"))
