@@ -155,14 +155,12 @@ def test_remote_spawn_needs_a_folder_and_gives_back_an_undelivered_task(run, atl
     assert "The task was:\nFix it\n" in run("spawn", "atlas:src", "--task", "Fix it")[2]
 
 
-def test_wait_for_a_remote_agent_ends_only_on_a_known_outcome(run, atlas, capfd):
+def test_wait_for_a_remote_agent_ends_only_on_a_known_outcome(atlas, capfd):
     home = get_current_comm_home()._replace(clock=JumpingClock())
     agent = remote_agents.find_remote_agent(home, "a@atlas", None)
     for atlas.reply in (MachineUnreachable("offline"), {"outcome": "unheard of", "status": "a\rb"}):
         assert wait.RemoteAgentWaiter(home, agent).wait_and_report(0, as_json=False) == 124
     assert "\r" not in capfd.readouterr().out
-    atlas.reply = {"outcome": "done"}
-    assert "--check needs a newer sot-tui" in run("wait", "a@atlas", "--check")[2]
 
 
 def test_connection_is_closed_when_its_agent_is_unknown_or_its_machine_is_removed(run, atlas, monkeypatch):

@@ -19,7 +19,7 @@ from sot_tui.screens.merges.plan_dialog import MergeDialog
 from sot_tui.screens.merges.progress_text import format_merge_queue_status
 from tests.merges.test_merge_queue_dialog import sees, wait_for_plan_of
 from tests.support.screens.fleets import NOW
-from tests.support.screens.merge_scene import MergeScene, preview
+from tests.support.screens.merge_scene import MergeScene, forecast_all_methods, preview
 from tests.support.screens.night import Night
 from tests.support.screens.real_engine import joined_dashboard
 from tests.support.screens.scenes import open_scene
@@ -108,7 +108,7 @@ async def test_landing_of_several_also_cleans_up_an_accepted_task_that_changed_n
         assert idle.agent == "row:shop-wt-report"
         variants = tuple(replace(variant, has_commits=False) for variant in idle.descriptions)
         nothing = LandingForecast(has_changes=False)
-        idle = replace(idle, descriptions=variants, forecast=nothing, forecast_if_committed=nothing)
+        idle = replace(idle, descriptions=variants, method_forecasts=forecast_all_methods(nothing))
         return MergePreviews((*others, replace(idle, shown=replace(idle.shown, commit_count=0))))
 
     scene = Night([(name, name.title(), "+ Done.", "") for name in ("ledger", "search", "report", "unread")])

@@ -133,7 +133,7 @@ def test_despawn_cancels_only_the_named_task_and_never_takes_an_agent_for_a_list
     tasks = tuple(task_file.StoredTask(make_task(name)) for name in "ab")
     task_file.write_task_file(get_current_comm_home(), os.environ, task_file.TaskFileContents(tasks))
     despawn.main(["shop/b"])
-    assert daemon.writes == [("cancel_task", {"id": "task:b"})]
+    assert daemon.writes == [("cancel_task", {"id": "task:b", "whole_list": False})]
     with pytest.raises(RefusedError, match="no planned task"):
         despawn.main(["shop/c", "--list"])
 

@@ -334,7 +334,7 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
 
         assert await review.act("untested") == "No change is known to be untested"
         screen.open_task.comments.by_id.clear()
-        newer = status._replace(version="second", at=status.at + 1)
+        newer = status._replace(version="second", contents="second", at=status.at + 1)
         scene.answers[ReadDiff] = make_diff(newer)
         await review.show(checks={AGENT: check._replace(evidence=UNTESTED)}, git={FOLDER: newer})
         assert screen.open_task.diffs.shown.version.tree == "second"

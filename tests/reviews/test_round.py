@@ -14,7 +14,6 @@ from sot_tui.engine.client import (
     AcceptTask,
     AnswerDialog,
     CheckOutput,
-    CommandOutcome,
     DiffResult,
     DiscardPreview,
     FileLinesResult,
@@ -41,13 +40,12 @@ from sot_tui.screens.reviews import screen as review_screen
 from sot_tui.work.reviews.values import ReviewDiff, ReviewedVersion
 from tests.reviews.repos import commit, review_folder, wait_for_texts
 from tests.reviews.review_scene import make_diff
-from tests.support.screens.fleets import NOW
 from tests.support.screens.night import Night, find_folder
 from tests.support.screens.scenes import open_scene, press
 
 
 class Morning(Night):
-    """Tasks that are called `Task NAME`, on an engine that stores decisions and has a diff for each."""
+    """Tasks that are called `Task NAME`, on an engine that has a diff for each."""
 
     def __init__(self, **activities):
         super().__init__([(name, f"Task {name}", activity, "") for name, activity in activities.items()])
@@ -58,9 +56,6 @@ class Morning(Night):
             LoadReview: SavedCodeReview(),
             ReadFileLinesForDiff: FileLinesResult(("vat = 20",)),
             ReadCheckOutput: CheckOutput("pytest", "", ("1 failed",), "Please fix it"),
-            AcceptTask: self._decide,
-            RejectTask: self._decide,
-            ReopenTask: self._decide,
         }
 
     async def _read_diff(self, command):
@@ -70,15 +65,8 @@ class Morning(Night):
             return DiffResult(status, ReviewedVersion(status.version), ReviewDiff())
         return make_diff(status)
 
-    async def _decide(self, command):
-        agent = get_roster(self.fleet).find(command.agent)
-        version = self.statuses[agent.work_folder].work_version
-        decisions = {key: decision for key, decision in self.fleet.decisions.items() if key != agent.task_id}
-        verdict = {AcceptTask: "accepted_version", RejectTask: "rejected_version"}.get(type(command))
-        if verdict:
-            decisions[agent.task_id] = Decision(decided_at=NOW, version=version, read_at=NOW, **{verdict: version})
-        self.show(self.fleet._replace(decisions=decisions))
-        return CommandOutcome(succeeded=True)
+    def get_status(self, folder):
+        return self.statuses[folder]
 
     def change_check(self, name, **fields):
         key = f"row:shop-wt-{name}"

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 from sot_tui.agents.transcripts.summaries.endings import is_question
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decisions import Decision
-from sot_tui.base.git.landing import LandingForecast
 from sot_tui.base.git.status import ChangedFile, sum_changed_files_and_lines
 from sot_tui.engine.client import (
     AcceptTask,
     CommandOutcome,
     DiffResult,
     LoadReview,
+    MergeDigest,
     MergePreview,
     MergePreviews,
     MergeVariantPreview,
@@ -112,8 +112,10 @@ def _preview_merge(key: str) -> MergePreview:
     folder = find_folder(name, PROJECT)
     shown = UserConfirmedMergePlan(key, name, folder, f"/src/{PROJECT}", f"wt/{name}", "1" * 40, "main", check=CHECK)
     facts = (("Check", CHECK), ("Ends", f"{PROJECT}/{name}"), ("Removes", f"Branch wt/{name} and {folder}"))
+    digest = MergeDigest(ends=f"{PROJECT}/{name}", routine=(1, 2), commands=(0,))
+    title = f"Merge wt/{name} into main"
     variants = tuple(
-        MergeVariantPreview(method, clean, False, f"Merge wt/{name} into main", facts, removes_worktree=clean)
+        MergeVariantPreview(method, clean, False, title, facts, removes_worktree=clean, digest=digest)
         for method in ("merge", "squash", "rebase")
         for clean in (True, False)
     )
@@ -125,7 +127,5 @@ def _preview_merge(key: str) -> MergePreview:
         descriptions=variants,
         default_method="merge",
         branches=("main",),
-        forecast=LandingForecast(),
-        forecast_if_committed=LandingForecast(),
         are_commands_approved=True,
     )

@@ -71,7 +71,7 @@ def make_value(random, field, key):
         conversation = key[-1] if key in CONVERSATIONS else one_of("a", "b")
         return Session("claude", conversation, one_of(*ROOTS), report=one_of(*REPORTS), title=one_of("", "Title"))
     if field == "git":
-        git = GitStatus(NOW, key, "/src/.git", key, base=one_of(*ROOTS), version=one_of("v1", "v2"))
+        git = GitStatus(NOW, key, "/src/.git", key, base=one_of(*ROOTS), contents=one_of("v1", "v2"))
         totals = ChangedFileAndLineCounts(1, one_of(1, 2), 0)
         return git._replace(totals=totals, can_merge=one_of(True, False), is_merged=one_of(True, False, False))
     request = PendingAgentRequest("1", one_of("a", *HANDLES), MAIL, NOW, "question", "Which?", (), ())
@@ -212,7 +212,7 @@ def test_follower_stands_alone_once_the_task_below_it_is_merged():
 
 
 def test_entry_loses_its_phase_when_its_unseen_terminal_turns_out_to_have_a_task():
-    git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", version="v1")
+    git = GitStatus(NOW, "/src/api", "/src/.git", "api", base="/src/shop", contents="v1")
     git = git._replace(totals=ChangedFileAndLineCounts(1, 1, 0), can_merge=True)
     agent = RegistryEntry("api-box", "box", "ws-1", root="/src/api", state=State.DONE, last_seen=format_timestamp(NOW))
     client = FakeClient(Fleet(host="box", registry_entries={"api-box": agent}, git={"/src/api": git}))

@@ -160,7 +160,7 @@ async def test_failure_to_mark_as_seen_is_shown():
 
 def edit_work(window, version):
     folder = find_folder("tax")
-    change(window.scene, git={folder: window.scene.fleet.git[folder]._replace(version=version)})
+    change(window.scene, git={folder: window.scene.fleet.git[folder]._replace(contents=version)})
 
 
 def accept_tax(window):

@@ -148,7 +148,7 @@ async def test_mention_attaches_a_file_only_in_the_users_own_words(engine, windo
     await sending.send_prompt_or_message(window, A, "@a.py", "a comment")
     engine.answers[CheckAttachments] = AttachmentReport(succeeded=False, message="it is offline")
     await sending.start_sending_draft(window, write_prompt(window, text="@a.py"))
-    assert [command.attach for command in engine.commands_of_type(SendPrompt)] == [True, False, False]
+    assert [command.attach for command in engine.commands_of_type(SendPrompt)] == [True, False]
     assert "cannot be attached: it is offline" in await recipients.find_destination(window, A).fetch_warning("@a.py")
 
 

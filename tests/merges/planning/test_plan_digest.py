@@ -1,6 +1,4 @@
-"""The dialog summarises a plan in the same way, whether the engine sends a digest or only the released facts."""
-
-from dataclasses import replace
+"""The digest from which the dialog summarises a plan."""
 
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import PreviewMerges
@@ -14,15 +12,6 @@ def list_variants(folder):
     return preview.descriptions
 
 
-def test_facts_give_the_same_digest_if_a_released_engine_omits_it(project):
-    project.agent("a")
-    project.git("config", "sot-tui.check", "true")
-    for folder in (project.tree("a"), project.work):
-        (folder / "left").write_text("over")
-        for variant in list_variants(folder):
-            assert variant.digest == replace(variant, digest=None).get_digest()
-
-
 def test_conflict_in_a_file_named_none_is_not_treated_as_routine(project):
     project.agent("a")
     for folder in (project.tree("a"), project.work):
@@ -30,4 +19,4 @@ def test_conflict_in_a_file_named_none_is_not_treated_as_routine(project):
         project.git("-C", str(folder), "add", "None")
         project.git("-C", str(folder), "commit", "-m", "Add it")
     variant = list_variants(project.tree("a"))[0]
-    assert variant.facts.index(("Conflicts", "None")) not in variant.get_digest().routine
+    assert variant.facts.index(("Conflicts", "None")) not in variant.digest.routine

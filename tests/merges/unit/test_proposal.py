@@ -48,7 +48,6 @@ def test_merge_that_cannot_start_gives_the_reason_and_promises_no_outcome():
     assert (blocked.reason_no_merge_can_start, str(render_outcome(blocked, 80))) == ("wt/tax conflicts with main", "")
     unnamed = propose(LOOSE, commits_leftovers=True, commit_messages={"coupons": " "})
     assert "Write a commit message" in unnamed.reason_no_merge_can_start
-    assert propose(LOOSE, with_variants(PLAIN, blocker="Pull first")).forecasts["ledger"].problem == "Pull first"
 
 
 def test_rendered_plan_shows_commands_doubts_removals_and_left_out_files():

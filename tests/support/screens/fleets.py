@@ -185,7 +185,9 @@ def fleet(**changes: object) -> Fleet:
 ROWS = {
     row.id: row
     for row in (
-        RowSnapshot("ws-myrepo-9f31", "myrepo", "MyRepo", "/home/me/src/MyRepo", "claude", "ready", "MyRepo-box"),
+        RowSnapshot(
+            "ws-myrepo-9f31", "myrepo", "MyRepo", "/home/me/src/MyRepo", "claude", "ready", "MyRepo-box", is_woken=True
+        ),
         RowSnapshot("ws-notes-41", "notes", "Notes", "/home/me/src/Notes", "none", "ready"),
         RowSnapshot(
             "ws-paper-52", "paper", "Paper", "/home/me/src/Paper", "codex", "ended_no_respawn", end_reason="exit 3"

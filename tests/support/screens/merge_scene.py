@@ -4,11 +4,13 @@ from itertools import product
 
 from sot_tui.base.git.landing import LandingForecast
 from sot_tui.engine.client import (
+    MergeDigest,
     MergeOutputTail,
     MergePreview,
     MergePreviews,
     MergeUndoPreview,
     MergeVariantPreview,
+    MethodForecast,
     PlanMergeUndo,
     PreviewMerges,
     ReadMergeOutput,
@@ -47,10 +49,26 @@ def describe(name, method, clean, commits):
         ("Ends", f"shop/{name}" * removes),
         ("Removes" if removes else "Keeps", f"Branch wt/{name} and /src/shop-wt-{name}"),
     ]
+    facts = tuple(fact for fact in facts if fact[1])
+
+    def find(*labels):
+        return tuple(position for position, (label, _) in enumerate(facts) if label in labels)
+
+    digest = MergeDigest(
+        added=("1 commit", "3 files, +61 -18"),
+        ends=f"shop/{name}" * removes,
+        routine=find("", "Adds", "Ends", "Removes", "Keeps") + (() if conflicts else find("Conflicts")),
+        commands=find("Check"),
+        conflicts=find("Conflicts"),
+    )
     return MergeVariantPreview(
-        method, clean, commits, f"{method.capitalize()} wt/{name} into main", tuple(fact for fact in facts if fact[1]),
+        method, clean, commits, f"{method.capitalize()} wt/{name} into main", facts, digest=digest,
         removes_worktree=removes, blocker=f"wt/{name} conflicts with main" * conflicts, has_conflicts=conflicts,
     )  # fmt: skip
+
+
+def forecast_all_methods(forecast):
+    return tuple(MethodForecast(method, forecast, forecast) for method in ("merge", "squash", "rebase"))
 
 
 def preview(key):
@@ -67,8 +85,8 @@ def preview(key):
             key, name, folder, "/src/shop", f"wt/{name}", "1" * 40, "main", check="pytest", uncommitted=leftovers
         ),
         descriptions=tuple(describe(name, *choice) for choice in choices), default_method="merge",
-        commit_message="Update notes.md", branches=("main", "release/2.4", "wt/tax"), can_open_pull_request=True,
-        forecast=forecast, forecast_if_committed=forecast, check_secs=41,
+        commit_message="Update notes.md", branches=("main", "release/2.4", "wt/tax"), can_combine=True,
+        method_forecasts=forecast_all_methods(forecast), check_secs=41,
     )  # fmt: skip
 
 

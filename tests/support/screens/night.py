@@ -5,8 +5,18 @@ from contextlib import asynccontextmanager
 from sot_tui.agents.sessions.session import Session
 from sot_tui.agents.transcripts.reading.entries import ANSWER, PROMPT, TranscriptEntry
 from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.git.decisions import Decision
 from sot_tui.base.git.status import ChangedFile, GitStatus, sum_changed_files_and_lines
-from sot_tui.engine.client import CheckOutput, ConversationPage, ReadCheckOutput, ReadConversationPage
+from sot_tui.engine.client import (
+    AcceptTask,
+    CheckOutput,
+    CommandOutcome,
+    ConversationPage,
+    ReadCheckOutput,
+    ReadConversationPage,
+    RejectTask,
+    ReopenTask,
+)
 from sot_tui.fleet.planned.conditions import AFTER, MERGED, StartCondition
 from sot_tui.fleet.planned.values import PlannedTask
 from sot_tui.fleet.roster import get_roster
@@ -49,6 +59,7 @@ class Night(Scene):
 
     def __init__(self, tasks=TASKS, project_of=lambda _name: "shop"):
         super().__init__({})
+        self.answers |= dict.fromkeys((AcceptTask, RejectTask, ReopenTask), self._decide)
         self.conversations = {}
         self.answers[ReadConversationPage] = self._read_conversation
         self.answers[ReadCheckOutput] = CheckOutput()
@@ -76,6 +87,19 @@ class Night(Scene):
             }
             self.show(fleet._replace(registry_entries=agents, rows=rows))
 
+    def get_status(self, folder):
+        return self.fleet.git[folder]
+
+    async def _decide(self, command):
+        agent = get_roster(self.fleet).find(command.agent)
+        version = self.get_status(agent.work_folder).work_version
+        decisions = {key: decision for key, decision in self.fleet.decisions.items() if key != agent.task_id}
+        verdict = {AcceptTask: "accepted_version", RejectTask: "rejected_version"}.get(type(command))
+        if verdict:
+            decisions[agent.task_id] = Decision(decided_at=NOW, version=version, read_at=NOW, **{verdict: version})
+        self.show(self.fleet._replace(decisions=decisions))
+        return CommandOutcome(succeeded=True)
+
     def _add_planned_task(self, number, project, name, text, note, parent):
         root = f"/src/{project}"
         folder = find_folder(name, project)
@@ -102,7 +126,7 @@ class Night(Scene):
             ChangedFile(f"tests/test_{name.split('-')[0]}.py", "added", added=12 + number, removed=0),
         )
         git = GitStatus(NOW, folder, f"/src/{project}/.git", f"wt/{name}", "1" * 40, base, True, 1, 0, True)
-        git = git._replace(totals=sum_changed_files_and_lines(files), largest_files=files, version=name)
+        git = git._replace(totals=sum_changed_files_and_lines(files), largest_files=files, version=name, contents=name)
         check = WorkCheck(
             CheckState.PASSED, "", at, at, git.branch, base, "", git.common, turn_ended_at=at, merge_order=at
         )

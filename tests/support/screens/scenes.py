@@ -89,7 +89,9 @@ class Scene(FakeClient):
         fields = entry(at=age, workspace_id=name, root=f"/src/{name}", **facts.get(code, {"state": "idle"}))
         state, summary = {"?": (BLOCKED, f"Run {text}?"), "*": (WORKING, text)}.get(code, (IDLE, ""))
         report = StatusReport(state, summary, REPORT, NOW - age)
-        row = RowSnapshot(name, name, name, f"/src/{name}", "claude", "ready", handle, report=report, is_agent=True)
+        row = RowSnapshot(
+            name, name, name, f"/src/{name}", "claude", "ready", handle, report=report, is_agent=True, is_woken=True
+        )
         viewer = self.viewers.setdefault(name, terminal(""))
         output = f"\x1b[H\x1b[2J{AGENT_OUTPUT}" + (
             permission_dialog(text, viewer.size[0]) if code == "?" else f"{name} says: {text}"
