@@ -13,8 +13,6 @@ if TYPE_CHECKING:
 
 RESTART = "sotd restart"
 REOPEN = "close this dashboard (q) and open it again"
-UNKNOWN_COMMAND_CODES = frozenset({"unknown_command", "bad_command"})
-"""The codes with which an engine refuses a command that it does not know."""
 
 
 def is_left_behind(engine: daemon_lock.DaemonLockHolder) -> bool:

@@ -71,4 +71,4 @@ def test_daemon_refuses_only_another_machines_sot_tui_of_another_release():
     assert rejection.message == "it runs sot-tui 2.0.0 and this machine runs 0.8.0; upgrade sot-tui on this machine"
     assert isinstance(validate(app_version="2.0.0+g2222222"), ClientHello)
     assert isinstance(validate(app_version="0.8.0", client_id="my-script"), ClientHello)
-    assert isinstance(validate(app_version="0.8.0", remote=False, role="link"), ClientHello)
+    assert isinstance(validate(app_version="0.8.0", remote=False, role="link", name=""), ClientHello)

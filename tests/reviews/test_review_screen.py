@@ -12,6 +12,7 @@ from sot_tui.base import json_values, paths
 from sot_tui.base.git.check import Hunk, PassEvidence, UntestedSearch
 from sot_tui.comm import cursor
 from sot_tui.engine.client import (
+    AcceptTask,
     CommandOutcome,
     DiffResult,
     FileLinesResult,
@@ -343,7 +344,7 @@ async def test_review_follows_the_work_and_refuses_what_it_cannot_do(monkeypatch
         assert {command.version.tree for command in scene.commands_of_type(MarkChangesReviewed)} == {"tax"}
 
         await review.act("accept_task")
-        assert review.line.mark.accepted == "second"
+        assert [command.version for command in scene.commands_of_type(AcceptTask)] == ["second"]
         monkeypatch.setattr(availability, "explain_why_cannot_write_to", lambda _: "It cannot get messages")
         assert "cannot get messages" in await review.act("send")
         review.state.name = "atlas"

@@ -192,7 +192,7 @@ def test_restricted_key_gets_one_sentence_and_creates_nothing(pair):
 @pytest.mark.timeout(300)
 def test_server_of_an_earlier_release_gets_one_sentence_and_creates_nothing(other_machines, night, tmp_path):
     atlas = other_machines.add("atlas")
-    commands = install("473d09c", tmp_path)
+    commands = install("f219219", tmp_path)
     atlas.set_login(PATH=f"{commands}:{SYSTEM_PATH}")
     (night.project / "TODO.md").write_text("- [ ] touch one\n")
     (sentence,) = run_in_project(

@@ -17,8 +17,6 @@ from sot_tui.engine.command_types.frozen_dataclass import frozen
 
 REPLY_LOST = "reply_lost"
 """The `code` of a command that may have run. If that was on another machine, a notice will tell whether it did."""
-ENGINE_TOO_OLD = "engine_too_old"
-"""The `code` of a command that did not run, because the engine's release does not know it."""
 
 
 class AccessLevel(Enum):
@@ -93,21 +91,14 @@ class Command[T]:
 
     def build_lost_reply(self, reason: str) -> T:
         """Return a failure with the code `REPLY_LOST`, if this command's result has a code."""
-        return _with_code(self.build_failure(reason), REPLY_LOST)
-
-    def build_old_engine_refusal(self, reason: str) -> T:
-        """Return a refusal with the code `ENGINE_TOO_OLD`, if this command's result has a code."""
-        return _with_code(self.build_refusal(reason), ENGINE_TOO_OLD)
+        result = self.build_failure(reason)
+        if isinstance(getattr(result, "code", None), str):
+            return cast("T", replace(cast("Any", result), code=REPLY_LOST))
+        return result
 
     def build_refusal(self, reason: str) -> T:
         """Return a failure result that says the command was not run at all."""
         return self.build_failure(f"{reason}; {self.spec.if_refused}" if self.spec.if_refused else reason)
-
-
-def _with_code[T](result: T, code: str) -> T:
-    if isinstance(getattr(result, "code", None), str):
-        return cast("T", replace(cast("Any", result), code=code))
-    return result
 
 
 def format_command_failure(action: str, reason: str, code: str) -> str:

@@ -18,12 +18,12 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.comm.home import CommHome
 from sot_tui.engine.command_types.pulls import (
     MAX_PLAN_LINES,
+    NO_GITHUB_REMOTE,
     PullRequestFeedbackPreview,
     PullRequestJobProgress,
     PullRequestPreview,
     RunPlannedPullRequestStep,
 )
-from sot_tui.engine.command_types.released_texts import NO_GITHUB_REMOTE
 from sot_tui.engine.jobs.worker_main import ProgressReporter, WorkerConnection, receive_and_run_one_task
 from sot_tui.work import checkout
 from sot_tui.work.merges.context import MergeContext

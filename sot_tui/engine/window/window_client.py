@@ -17,7 +17,7 @@ from sot_tui.base.text import sanitize_line
 from sot_tui.engine.service_supervisor import wait_for_any_event
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.fleet import Fleet
-from sot_tui.wire import client as wire, versions
+from sot_tui.wire import client as wire
 from sot_tui.wire.machines.status import MachineUnreachable
 
 if TYPE_CHECKING:
@@ -46,13 +46,7 @@ class DaemonRefusal(Exception):
     """The daemon answered a request with an error. The error's text is untrusted."""
 
 
-class UnknownToDaemon(DaemonRefusal):
-    """The daemon is too old for a request or command, and did nothing."""
-
-
 def raise_if_refused(response: wire.DaemonResponse) -> None:
-    if response.is_unknown_op or response.error_code in versions.UNKNOWN_COMMAND_CODES:
-        raise UnknownToDaemon(response.error_message)
     if response.error_message:
         raise DaemonRefusal(response.error_message)
 

@@ -137,7 +137,7 @@ async def test_refusal_after_the_user_has_moved_on_keeps_the_box_closed_and_save
 
     async def refuse(_):
         await answer.wait()
-        return SendPromptResult(False, "Not sent: the queue is full")
+        return SendPromptResult(False, "Not sent: the queue is full", refusal="the queue is full")
 
     async with open_scene(IDLE) as one:
         one.engine.answers[SendPrompt] = refuse

@@ -138,16 +138,11 @@ async def test_text_is_held_back_once_if_its_warning_was_not_on_the_screen(key, 
         await one.until(lambda: one.engine.commands_of_type(command))
 
 
-async def test_older_engine_gets_a_mention_as_text_and_no_attachment(tmp_path):
+async def test_prompt_is_not_sent_if_its_files_cannot_be_checked():
     async with open_scene(IDLE) as one:
         one.engine.answers[CheckAttachments] = AttachmentReport.failure("atlas is offline")
         await press(one, "r", *"@a.py", "space")
         await sees(one, "Files cannot be attached: atlas is offline")
         await press(one, "enter")
-        await sees(one, "Sent your prompt")
-        await press(one, "r")
-        await paste(one, write_png(tmp_path / "shot.png"))
-        await sees(one, "Files cannot be attached")
-        await press(one, "enter")
         await sees(one, "Not sent to Claude Code in a: atlas is offline")
-        assert [command.attach for command in one.engine.commands_of_type(SendPrompt)] == [False]
+        assert not one.engine.commands_of_type(SendPrompt)

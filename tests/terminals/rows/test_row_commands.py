@@ -168,15 +168,6 @@ async def test_cause_of_a_refused_create_does_not_depend_on_its_message(comm_hom
             assert (result.is_name_taken, result.is_base_missing, result.missing_program) == expected
 
 
-def test_cause_of_a_released_engines_refusal_is_read_from_its_message() -> None:
-    def refused(sentence: str, code: str = "no_worktree") -> StartRowResult:
-        return StartRowResult(succeeded=False, message=sentence, code=code)
-
-    assert refused("/w/shop-wt-go is there already; nothing was made").is_name_taken
-    assert refused("there is no branch gone to start from; nothing was made").is_base_missing
-    assert refused("nope not found (searched: /bin)", "unsupported_agent_on_this_host").missing_program == "nope"
-
-
 async def test_project_with_a_row_gets_no_second_one(comm_home: Path) -> None:
     folder = project(comm_home)
     async with engine_on(comm_home) as engine:

@@ -549,7 +549,7 @@ async def test_only_a_suggested_branch_name_gets_a_number_if_it_is_taken(tmp_pat
         try:
             new_worktree.create_worktree(str(repo), request.worktree)
         except RefusedError as error:
-            return StartRowResult(succeeded=False, message=error.message, code="no_worktree")
+            return StartRowResult(succeeded=False, message=error.message, code="no_worktree", cause="name_taken")
         return StartRowResult(succeeded=True, message="", row="a")
 
     async with open_scene({"a": "o"}, (80, 24)) as opened:
