@@ -14,6 +14,7 @@ from contextlib import suppress
 from sot_tui.base import about, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
+from sot_tui.migrations.home.notes import take_notes
 from sot_tui.migrations.home.start import migrate_for_command
 from sot_tui.verbs.shared.console import print_stderr
 
@@ -23,25 +24,21 @@ if TYPE_CHECKING:
 
 def prepare_for_command(verb: str, *, is_run_by_agent: bool) -> None:
     """Raises MigrationError if the command cannot use the home."""
-    _remove_old_rules(is_run_by_agent=is_run_by_agent)
     if message := _wait_for_starting_engine() or _deal_with_older_engine():
         print_stderr(f"sot-tui: {message}")
-    migrate_for_command(os.environ, verb)
+    _migrate_home(verb, is_run_by_agent=is_run_by_agent)
 
 
 def prepare_for_dashboard(*, is_run_by_agent: bool) -> None:
     """Raises MigrationError. The dashboard replaces an older daemon later, so that its first frame does not wait."""
-    _remove_old_rules(is_run_by_agent=is_run_by_agent)
-    migrate_for_command(os.environ)
+    _migrate_home("", is_run_by_agent=is_run_by_agent)
 
 
-def _remove_old_rules(*, is_run_by_agent: bool) -> None:
-    from sot_tui.hooks import old_rules
-
-    kept = old_rules.remove_unedited_files(os.environ)
-    is_read_by_user = os.isatty(2) and not is_run_by_agent
-    if kept and is_read_by_user and (warning := old_rules.warn_once(os.environ, kept)):
-        print_stderr(f"sot-tui: {warning}")
+def _migrate_home(verb: str, *, is_run_by_agent: bool) -> None:
+    migrate_for_command(os.environ, verb)
+    if os.isatty(2) and not (is_run_by_agent or _is_in_our_terminal()):
+        for note in take_notes(os.environ):
+            print_stderr(f"sot-tui: {note}")
 
 
 def _is_in_our_terminal() -> bool:

@@ -30,7 +30,6 @@ TABLE = AgentDefinition(
     app="claude-code",
     allow_reading=("--allowedTools", "Read(/{folder}/**)"),
     reports_done=True,
-    format_1_prompt="/sot-session-start",
     turn_over=r"^\d+ .* still running$",
     command_part=r"^b[a-z0-9]{8}$",
     vague="dialog open",
@@ -136,7 +135,6 @@ TABLE = AgentDefinition(
         HookSpec("FileChanged", "bell", wakes=True),
         HookSpec("Elicitation", "form"),
     ),
-    optional_hooks=("form",),
     # No SubagentStop hook, because sub-agents send no notifications.
     push_hooks=(
         HookSpec("Stop", "stop-gently --notify", timeout_s=90),
@@ -148,17 +146,6 @@ TABLE = AgentDefinition(
             verb=NOTIFY,
         ),
         HookSpec("SessionEnd", "--harness claude-code", verb=NOTIFY),
-    ),
-    newer_hooks=(
-        ("ask", ""),
-        ("form", ""),
-        ("watch", ""),
-        ("bell", ""),
-        ("tool-failed", ""),
-        ("after-tool", "heartbeat"),
-        ("failure", ""),
-        ("stop-gently", "stop"),
-        ("stop-gently --notify", "stop --notify"),
     ),
     abilities="can be answered in any terminal, and prompted and messaged there if it was started after setup",
     abilities_without_hooks="can be answered and messaged only if started from sot-tui",

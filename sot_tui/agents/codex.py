@@ -90,12 +90,6 @@ TABLE = AgentDefinition(
         HookSpec("Stop", "stop-gently --agent codex", timeout_s=30),
         HookSpec("Interrupt", "interrupt --agent codex", timeout_s=3),
     ),
-    newer_hooks=(
-        ("interrupt --agent codex", ""),
-        ("stop-gently --agent codex", "stop --agent codex"),
-        ("ask --agent codex", "permission --agent codex"),
-        ("after-tool --agent codex", "heartbeat --agent codex"),
-    ),
     prompts_by="server",
     hook_hides_dialog=True,
     shows_blocked_stop=True,

@@ -12,7 +12,7 @@ import os
 import re
 from contextlib import suppress
 
-from sot_tui.base import jsonline, paths
+from sot_tui.base import paths
 from sot_tui.base.light_typing import TYPE_CHECKING, NamedTuple
 from sot_tui.base.text import short_hash
 
@@ -26,8 +26,7 @@ FILE = "conversation"
 _ARGUMENTS = f"{FILE}-arguments"
 ENVIRONMENT = f"{FILE}-environment"
 
-_HEAD_BYTES = 1 << 17
-"""A transcript's working directory and first prompt are expected within this many bytes of its start."""
+_MAX_FILE_BYTES = 1 << 17
 
 
 class PastConversation(NamedTuple):
@@ -65,7 +64,7 @@ def store_conversation_id(home: CommHome, row_folder: str, agent: str, conversat
     if read_conversation_id(home, row_folder, agent) != conversation:
         _write_file_in_row_folder(home, row_folder, f"{FILE}.{agent}", f"{conversation}\n")
         for name in (f"{_ARGUMENTS}.{agent}", f"{ENVIRONMENT}.{agent}"):
-            current = home.disk.read_if_exists(f"{row_folder}/{name}", _HEAD_BYTES)
+            current = home.disk.read_if_exists(f"{row_folder}/{name}", _MAX_FILE_BYTES)
             if conversation and current is not None:
                 _write_file_in_row_folder(home, row_folder, f"{name}.{conversation}", os.fsdecode(current))
 
@@ -86,7 +85,7 @@ def store_extra_arguments(home: CommHome, row_folder: str, agent: str, conversat
 
 def read_extra_arguments(home: CommHome, row_folder: str, agent: str) -> tuple[str, ...]:
     """Return the extra command-line arguments that were last stored for a terminal. Raises OSError."""
-    return _decode_arguments(home.disk.read_if_exists(f"{row_folder}/{_ARGUMENTS}.{agent}", _HEAD_BYTES) or b"")
+    return _decode_arguments(home.disk.read_if_exists(f"{row_folder}/{_ARGUMENTS}.{agent}", _MAX_FILE_BYTES) or b"")
 
 
 def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str, conversation: str) -> tuple[str, ...]:
@@ -97,7 +96,7 @@ def read_last_used_extra_arguments(home: CommHome, rows_folder: str, agent: str,
     from glob import escape, glob  # noqa: PLC0415  (slow to import, and hooks do not need it)
 
     files = glob(f"{escape(rows_folder)}/*/{_ARGUMENTS}.{escape(agent)}.{conversation}")
-    data = home.disk.read_with_size_limit(max(files, key=os.path.getmtime), _HEAD_BYTES) if files else b""
+    data = home.disk.read_with_size_limit(max(files, key=os.path.getmtime), _MAX_FILE_BYTES) if files else b""
     return _decode_arguments(data)
 
 
@@ -182,30 +181,3 @@ def set_config_folder_variable(definition: AgentDefinition, environ: dict[str, s
         environ.pop(definition.folder_variable, None)
         if os.path.realpath(definition.config_folder(environ)) != os.path.realpath(folder):
             environ[definition.folder_variable] = folder
-
-
-def find_conversation_for_legacy_row(definition: AgentDefinition, folder: str, root: str, created: float) -> str:
-    """Find the conversation of a terminal whose saved state is in format 1, which stored no id.
-
-    The result is the newest conversation that is in the terminal's working directory, was written after the terminal
-    was created, and begins with the start prompt that sot-tui sent back then. Returns "" if there is none.
-    """
-    cwd_fields = [
-        f'"cwd":{jsonline.encode_strict_json(path).rstrip()}'.encode() for path in (root, os.path.realpath(root))
-    ]
-    if not definition.conversation:
-        return ""
-    candidates = []
-    for path in find_transcript_files(definition, folder, "*"):
-        match = re.search(r"([0-9a-f-]{36})\.jsonl$", path)
-        if not match or not os.path.isfile(path):
-            continue
-        with suppress(OSError):
-            written = os.stat(path).st_mtime
-            if written < created:
-                continue
-            with open(path, "rb") as file:
-                head = file.read(_HEAD_BYTES)
-            if definition.format_1_prompt.encode() in head and any(field in head for field in cwd_fields):
-                candidates.append((written, match[1]))
-    return max(candidates)[1] if candidates else ""

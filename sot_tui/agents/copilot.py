@@ -41,7 +41,6 @@ TABLE = AgentDefinition(
         HookSpec("permissionRequest", "ask --agent copilot", timeout_s=DAY_S),
         HookSpec("postToolUse", "mail --agent copilot"),
     ),
-    newer_hooks=(("ask --agent copilot", ""), ("mail --agent copilot", "")),
     extension="extensions/sot-tui/extension.mjs",
     after_install="Copilot CLI notices messages while idle only with extensions enabled: type /experimental on there.",
     hook_hides_dialog=True,

@@ -163,8 +163,6 @@ class AgentDefinition(NamedTuple):
     """The `app` name in the agent's status reports (OSC 7501)."""
     zero_width_marks: str = ""
     """The spacing marks for which the agent counts no column when it lays out its screen."""
-    format_1_prompt: str = ""
-    """The first prompt sent by rows in stored format 1, which identifies their conversations."""
     turn_over: str = ""
     """Matches the text of a `working` report when only background commands are still running."""
     command_part: str = ""
@@ -226,10 +224,6 @@ class AgentDefinition(NamedTuple):
     hooks: tuple[HookSpec, ...] = ()
     push_hooks: tuple[HookSpec, ...] = ()
     """Extra hooks, installed if the user enables push notifications."""
-    optional_hooks: tuple[str, ...] = ()
-    """The arguments of hooks that are installed, but not required for an earlier install to count as complete."""
-    newer_hooks: Pairs = ()
-    """The arguments of hooks added after stored format 1, each with the arguments of the hook it replaces, if any."""
     settings: Argv = ()
     """Files in the config folder that can disable hooks."""
     project_settings: Argv = ()

@@ -43,7 +43,6 @@ TABLE = AgentDefinition(
     hooks_off=(("hooksConfig.enabled", False),),
     hooks_file="settings.json",
     hooks=(HookSpec("BeforeAgent", "mail --agent gemini"),),
-    newer_hooks=(("mail --agent gemini", ""),),
     timeouts_per_second=1000,
     without_hooks="it is not told of messages, and may show no state",
     abilities="elsewhere, after sot-tui join, it gets messages at its next turn",

@@ -486,9 +486,9 @@ def _find_section_of_result(
 def _with_marked_acceptance(fleet: Fleet, agent: AgentView, mark: AgentAnnotations) -> AgentView:
     """Return an agent with the acceptance that this dashboard holds for it, until its engine has stored that."""
     git = fleet.git.get(agent.work_folder)
-    version = mark.accepted_version if git and git.has_work_version(mark.accepted_version) else ""
+    version = mark.accepted if git and git.has_work_version(mark.accepted) else ""
     always = float("inf")  # a mark has no time
-    return agent._replace(decision=Decision(mark.accepted_version, decided_at=always, version=version, read_at=always))
+    return agent._replace(decision=Decision(mark.accepted, decided_at=always, version=version, read_at=always))
 
 
 def _has_result(task: TaskStatus | None, state: State, check: WorkCheck | None) -> bool:

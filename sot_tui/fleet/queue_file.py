@@ -24,7 +24,6 @@ INTERRUPTED = "interrupted"
 """The values of `StoredPromptQueue.hold`."""
 
 _FILE_BYTES = 1 << 26
-_PAUSED_FOR_OLDER_RELEASES = "a newer sot-tui queued prompts for later; resuming sends them now"
 
 
 @none_as_zero("attempted_at")
@@ -131,29 +130,13 @@ def read_queue_file(home: CommHome, environ: Mapping[str, str]) -> QueueFileCont
 
 def write_queue_file(home: CommHome, environ: Mapping[str, str], stored: QueueFileContents) -> None:
     """Write the prompt queues to disk atomically. Raises OSError."""
-    queues = {key: _encode_queue(queue) for key, queue in stored.queues.items()}
-    sent = {key: encode_value(prompt) for key, prompt in stored.sent.items()}
-    JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).write(
-        {"queues": queues, "delivered": list(stored.delivered), "sent": sent}
-    )
-
-
-def _encode_queue(queue: StoredPromptQueue) -> object:
-    """Encode a queue so that an older release cannot send its prompts too early.
-
-    Such a release ignores conditions, so it is shown a queue that the user paused. `actual` has the real one.
-    """
-    if not any(prompt.when.kind or prompt.continuation for prompt in queue.prompts):
-        return encode_value(queue)
-    prompts = tuple(prompt._replace(skips_pause=False) for prompt in queue.prompts)
-    paused = queue._replace(prompts=prompts, hold=BY_USER, pause_reason=_PAUSED_FOR_OLDER_RELEASES)
-    return {**encode_value(paused), "actual": encode_value(queue)}
+    JsonFile(home.disk, queue_file_path(environ), _FILE_BYTES).write(encode_value(stored))
 
 
 def _parse_queue_file(fields: dict[str, Any]) -> QueueFileContents:
     queues = {}
     for key, stored in fields["queues"].items():
-        queue = decode_stored(StoredPromptQueue, stored.get("actual", stored))
+        queue = decode_stored(StoredPromptQueue, stored)
         if stored["prompts"]:  # a queue without this key is damaged, not empty
             queues[key] = queue
     sent = {key: decode_stored(SentPrompt, stored) for key, stored in fields.get("sent", {}).items()}

@@ -56,25 +56,6 @@ def list_hook_entries_to_install(settings: Settings, agent: str, *, notify: bool
     return tuple(entry for entry in WITH_HOOKS[agent].hooks if entry.words not in replaced) + push_entries
 
 
-def required_hook_entries(settings: Settings, agent: str, *, notify: bool) -> tuple[HookSpec, ...]:
-    """Return the hooks that must be in an agent's settings for the install to count as complete.
-
-    These are all the hooks that a new install would write. If hooks are already installed, optional ones that are
-    missing are not required.
-    """
-    present = {entry.words for entry, _, _ in find_installed_entries(settings, agent)}
-    excused = set(WITH_HOOKS[agent].optional_hooks) - present if present else set()
-    return tuple(
-        entry for entry in list_hook_entries_to_install(settings, agent, notify=notify) if entry.words not in excused
-    )
-
-
-def are_required_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Return whether an agent's settings already hold all of sot-tui's required hooks, up to date."""
-    required = required_hook_entries(settings, agent, notify=notify)
-    return _with_hook_entries_installed(settings, required, agent, program) == settings
-
-
 def with_hooks_installed(settings: Settings, agent: str, program: str, *, notify: bool = False) -> Settings:
     """Return a copy of `settings` with each desired entry exactly once. `program` is the shell-quoted executable.
 
@@ -95,7 +76,7 @@ def _with_hook_entries_installed(settings: Settings, entries: Iterable[HookSpec]
                 return handler
         return None
 
-    events = _replace_our_hook_handlers(settings, keep_handler_if_wanted)
+    events = replace_our_hook_handlers(settings, keep_handler_if_wanted)
     for entry, handler in remaining.items():
         group = {"matcher": entry.matcher} if entry.matcher else {}
         events.setdefault(entry.event, []).append({**group, "hooks": [handler]})
@@ -114,7 +95,7 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
             return None
         return _without_notify_option(handler)
 
-    events = _replace_our_hook_handlers(settings, remove_or_keep_handler)
+    events = replace_our_hook_handlers(settings, remove_or_keep_handler)
     result = {**settings, "hooks": events}
     # A table that was empty before is the user's, and stays.
     if not events and settings.get("hooks"):
@@ -123,36 +104,13 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 
 
 def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
-    """Return the required entries that are absent from the settings or differ from what an install would write.
-
-    An entry that only fails to clear Python's variables still works, so it is not missing.
-    """
-    required = required_hook_entries(settings, agent, notify=notify)
-    present = [
-        (event, matcher, {**handler, "command": _PREFIX + handler["command"].removeprefix(_PREFIX)})
-        for event, matcher, handler in _list_hook_handlers(settings)
-    ]
+    """Return the entries that are absent from the settings or differ from what an install would write."""
+    present = _list_hook_handlers(settings)
     return [
         entry
-        for entry in dict.fromkeys(required)
+        for entry in dict.fromkeys(list_hook_entries_to_install(settings, agent, notify=notify))
         if (entry.event, entry.matcher, _build_hook_handler(entry, agent, program)) not in present
     ]
-
-
-def has_hooks_that_load_project_code(settings: Settings) -> bool:
-    """Return whether a hook of ours keeps Python's variables, as all did up to release 0.8."""
-    return any(not handler["command"].startswith(_PREFIX) for _, _, handler in _list_hook_handlers(settings))
-
-
-def has_old_format_hooks(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
-    """Return whether the settings hold all of sot-tui's hooks in the older format (version 1), which still works."""
-    older = dict(WITH_HOOKS[agent].newer_hooks)
-    old_entries = [
-        entry._replace(words=older.get(entry.words, entry.words))
-        for entry in list_hook_entries_to_install(settings, agent, notify=notify)
-    ]
-    present = {(event, handler["command"]) for event, _, handler in _list_hook_handlers(settings)}
-    return present >= {(entry.event, f"{program} {entry.verb} {entry.words}") for entry in old_entries if entry.words}
 
 
 def build_settings_from_hook_entries(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
@@ -161,22 +119,19 @@ def build_settings_from_hook_entries(entries: Iterable[HookSpec], agent: str, pr
 
 
 def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpec, str, str]]:
-    """Return (entry, quoted program, command) for each hook in the settings that any version of sot-tui installed.
+    """Return (entry, quoted program, command) for each hook in the settings that is one of ours.
 
     Raises RefusedError for malformed settings.
     """
-    older = dict(WITH_HOOKS[agent].newer_hooks)
     matches: list[tuple[HookSpec, str, str]] = []
     for event, _, handler in _list_hook_handlers(settings):
-        # Older entries have no `test -x` guard in front.
+        # An entry that the user wrote may have no `test -x` guard in front.
         _, _, unguarded = handler["command"].rpartition(_GUARD_SEPARATOR)
         program, _, arguments = unguarded.rpartition(f" {HOOK} ")
         matches.extend(
             (entry, program, handler["command"])
             for entry in WITH_HOOKS[agent].hooks
-            if program
-            and entry.event == event
-            and arguments.removesuffix(_NOTIFY_SUFFIX) in {entry.words, older.get(entry.words)}
+            if program and entry.event == event and arguments.removesuffix(_NOTIFY_SUFFIX) == entry.words
         )
     return matches
 
@@ -231,11 +186,11 @@ def _without_notify_option(handler: Settings) -> Settings:
 def _list_hook_handlers(settings: Settings, is_ours: Any = None) -> list[tuple[str, str, Any]]:
     """Return the event, matcher and handler of each sot-tui hook. Raises RefusedError for malformed settings."""
     handlers: list[tuple[str, str, Any]] = []
-    _replace_our_hook_handlers(settings, lambda *item: handlers.append(item), is_ours)
+    replace_our_hook_handlers(settings, lambda *item: handlers.append(item), is_ours)
     return handlers
 
 
-def _replace_our_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
+def replace_our_hook_handlers(settings: Settings, keep: Any, is_ours: Any = None) -> dict[str, list[Any]]:
     """Return the settings' hooks by event, with each sot-tui handler replaced by `keep(event, matcher, handler)`.
 
     A handler for which `keep` returns None is dropped, and so is any group or event left empty. The predicate `is_ours`

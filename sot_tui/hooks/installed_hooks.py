@@ -40,7 +40,7 @@ def find_installed_hook_commands(
 ) -> dict[HookSpec, str]:
     """Map each sot-tui hook in an agent's settings files to its command.
 
-    Hooks from any version count, but only if their program can be run.
+    A hook counts only if its program can be run.
     """
     files = [("user", f"{definition.config_folder(environ)}/{definition.hooks_file}")]
     files += zip(SETTING_SOURCES[1:], (f"{folder}/{name}" for name in definition.project_settings), strict=False)

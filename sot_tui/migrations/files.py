@@ -110,13 +110,13 @@ class BackedUpFiles:
             self.is_incomplete = True
 
 
-def write_durably(disk: Disk, path: str, data: bytes) -> None:
+def write_durably(disk: Disk, path: str, data: bytes, mode: int | None = None) -> None:
     """Replace or create a file, such that it survives a power cut before the next write begins."""
     notify_test_of_race_point(WRITE_POINT)
     folder = os.path.dirname(path)
     _make_folder_durably(disk, folder)
     # The migration's lock excludes other writers, and the next attempt reuses what a killed one has left.
-    disk.replace(f"{path}.tmp.migration", path, data)
+    disk.replace(f"{path}.tmp.migration", path, data, mode)
     disk.flush_folder(folder)
 
 

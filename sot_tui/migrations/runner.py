@@ -95,7 +95,7 @@ class StoredData(NamedTuple):
             paths.make_folder(self.disk, os.path.dirname(self.lock_file))
             with self.disk.opened(self.lock_file, os.O_RDWR | os.O_CREAT) as lock:
                 deadline = self.clock.monotonic() + LOCK_WAIT_SECS
-                while not self.disk.try_lock(lock):
+                while not _try_lock(self.disk, lock):
                     if self.clock.monotonic() >= deadline:
                         raise MigrationError(f"another sot-tui is still converting {self.name}; try again later")
                     self.clock.sleep(_POLL_SECS)
@@ -104,6 +104,13 @@ class StoredData(NamedTuple):
             raise MigrationError(
                 f"{self.name} could not be converted for this release, and nothing is lost: {describe_error(error)}"
             ) from error
+
+
+def _try_lock(disk: Disk, descriptor: int) -> bool:
+    try:
+        return disk.try_lock(descriptor)
+    except OSError:  # a mount without locks must not keep the data from ever being used
+        return True
 
 
 def run_steps[T](
@@ -137,6 +144,7 @@ class _Migration:
         self._done = progress.done
         self._backup = progress.backup or format_timestamp(data.clock.now()).replace(":", "")
         self._has_begun = False
+        self._is_number_raised = progress.format < data.latest and data.read_format_file() is not None
         backups = {folder: f"{data.backup_folder}/{self._backup}/{name}" for name, folder in data.folders.items()}
         self.files = BackedUpFiles(data.disk, backups, self._begin)
 
@@ -154,7 +162,7 @@ class _Migration:
             self._save()
             return
         with suppress(OSError):  # nothing had to change, so a full disk need not keep the data from being used
-            if self.files.is_incomplete:
+            if self.files.is_incomplete or self._is_number_raised:  # going back needs the old number too
                 self._begin()
             else:
                 self._save()

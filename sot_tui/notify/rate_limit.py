@@ -72,7 +72,7 @@ class RateLimitFile:
     def write(self, pause: RateLimitPause) -> bool:
         """Save the rate limit pause for other processes to read. Return whether that succeeded."""
         with suppress(OSError):
-            self._file.write({"version": 1, **pause._asdict()})  # releases up to 0.3 require the version
+            self._file.write(pause._asdict())
             return True
         return False
 

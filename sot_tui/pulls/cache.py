@@ -1,8 +1,6 @@
 """The cache file of fetched pull requests, shared by all processes. It also stores when each repository was queried.
 
 The combined pull requests that are under way are here too, on whatever forge.
-
-Earlier versions used `pulls.json`. That file is read until the new one has been written, and is never changed.
 """
 
 from __future__ import annotations
@@ -133,10 +131,8 @@ class PullRequestCache:
     """Reads and edits `tui/pull-requests.json`."""
 
     def __init__(self, home: CommHome, environ: Mapping[str, str]) -> None:
-        folder = paths.tui_state_folder(environ)
         self._clock = home.clock
-        self._file = JsonFile(home.disk, f"{folder}/pull-requests.json")
-        self._legacy_file = JsonFile(home.disk, f"{folder}/pulls.json")
+        self._file = JsonFile(home.disk, f"{paths.tui_state_folder(environ)}/pull-requests.json")
 
     def read(self) -> PullRequestCacheContents:
         """Return everything that is cached. A file that is damaged or cannot be read counts as empty."""
@@ -148,12 +144,9 @@ class PullRequestCache:
     def _read_unless_unreadable(self) -> PullRequestCacheContents:
         """Like `read`, but raises OSError if the file may be intact. Its combined requests cannot be fetched again."""
         try:
-            contents = self._file.read(_parse_pull_request_cache)
+            return self._file.read(_parse_pull_request_cache)
         except FileNotFoundError, DamagedFileError:
-            contents = None
-        if contents is None:
-            return self._legacy_file.read_or_default(_parse_legacy_pull_request_cache, PullRequestCacheContents({}, {}))
-        return contents
+            return PullRequestCacheContents({}, {})
 
     def fingerprint(self) -> tuple[int, ...] | None:
         return self._file.disk.fingerprint(self._file.path)
@@ -239,17 +232,8 @@ def _mark_handled(pull: PullRequest, feedback_ids: tuple[str, ...]) -> PullReque
     return pull._replace(handled=tuple(item for item in pull.feedback if item in handled))
 
 
-def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents | None:
+def _parse_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents:
     # The file stores an address as a list, but the decoder expects an object.
     for cached in fields["repositories"].values():
         cached["address"] = GitHubRepository(*cached["address"])._asdict()
     return decode_stored(PullRequestCacheContents, fields)
-
-
-def _parse_legacy_pull_request_cache(fields: dict[str, Any]) -> PullRequestCacheContents:
-    repositories = {}
-    # The old format stores repositories and pull requests as lists, in the order of their fields.
-    for git_dir, (polled_at, fetched_at, error, rows, *_) in fields.items():
-        pulls = [dict(zip(PullRequest._fields, row, strict=False)) for row in rows]
-        repositories[git_dir] = {"polled_at": polled_at, "fetched_at": fetched_at, "error": error, "pulls": pulls}
-    return decode_stored(PullRequestCacheContents, {"repositories": repositories, "links": {}})

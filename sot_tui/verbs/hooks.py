@@ -15,7 +15,7 @@ from sot_tui.base import options, paths
 from sot_tui.base.errors import ExitCode, SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
 from sot_tui.base.plurals import pluralize
-from sot_tui.base.program import get_own_command_name_or_path, require_permanent_install
+from sot_tui.base.program import require_permanent_install
 from sot_tui.comm.home import CommHome, get_current_comm_home
 from sot_tui.hooks import disabled_hooks, hook_entries, install_targets, settings as hook_settings, skills, status_line
 from sot_tui.hooks.skills import SkillFileState
@@ -50,8 +50,7 @@ Hooks report an agent's state and tell it about new messages; two skills teach i
 ~/.claude (or $CLAUDE_CONFIG_DIR), each account in ~/.claude-auth, ~/.codex (or $CODEX_HOME), ~/.gemini and ~/.copilot.
 A settings file is backed up as *.bak before it is changed. Codex runs new hooks only after you trust them with /hooks.
 
-status exits with 1 if something is missing or switched off. diff exits with 1 if install would change something,
-unless it would only update a complete install of an earlier release.
+status exits with 1 if something is missing or switched off. diff exits with 1 if install would change something.
 """
 
 _STATUS_LINE_NOTE = "  its status line reports usage, and still runs your own if you have one"
@@ -241,7 +240,7 @@ def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage:
     program = hook_settings.get_shell_quoted_executable_path(os.environ)
     current = hook_settings.read_settings(home, path).settings
     missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
-    count = len(hook_entries.required_hook_entries(current, agent, notify=notify))
+    count = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
     print_result(
         f"{target.agent_and_account_title}: {count - len(missing)} of {pluralize(count, 'hook')} installed in {path}"
     )
@@ -257,7 +256,7 @@ def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage:
         absent = absent or state in {SkillFileState.MISSING, SkillFileState.OTHER}
     if _warn_if_hooks_disabled(home, target) or missing or absent:
         return ExitCode.FAILED
-    if not hook_entries.are_required_hooks_installed(current, agent, program, notify=notify):
+    if hook_entries.with_hooks_installed(current, agent, program, notify=notify) != current:
         print_result("  it has hooks from another sot-tui version or path; sot-tui hooks install replaces them")
         return ExitCode.FAILED
     return ExitCode.OK
@@ -275,7 +274,7 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
             missing = hook_entries.find_missing_hook_entries(
                 current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
             )
-            status["hooks"] = len(hook_entries.required_hook_entries(current, agent, notify=notify))
+            status["hooks"] = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
             status["missing"] = [entry._asdict() for entry in missing]
             status["usage"] = status_line.is_status_line_installed(current)
             if usage and _lacks_status_line(target, current):
@@ -299,22 +298,13 @@ def _print_status_json(home: CommHome, targets: list[InstallTarget], *, notify: 
 
 
 def _print_diff(home: CommHome, target: InstallTarget, notify: bool, *, usage: bool) -> ExitCode:
-    agent = target.definition.key
     path = target.hook_settings_path
     before = hook_settings.read_settings(home, path)
     after = _build_settings_with_hooks(before.settings, target, notify=notify, usage=usage)
     if after == before.settings:
         return ExitCode.OK
     write_stdout(_format_diff(path, before.data, hook_settings.serialize_settings(after, before.data)))
-    is_older = hook_entries.has_old_format_hooks(
-        before.settings, agent, get_own_command_name_or_path(os.environ), notify=notify
-    )
-    program = hook_settings.get_shell_quoted_executable_path(os.environ)
-    if hook_entries.has_hooks_that_load_project_code(before.settings):
-        is_complete = not hook_entries.find_missing_hook_entries(before.settings, agent, program, notify=notify)
-    else:
-        is_complete = hook_entries.are_required_hooks_installed(before.settings, agent, program, notify=notify)
-    return ExitCode.OK if (is_older or is_complete) and not usage else ExitCode.FAILED
+    return ExitCode.FAILED
 
 
 def _format_diff(path: str, before: bytes | None, after: bytes) -> str:

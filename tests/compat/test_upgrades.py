@@ -16,7 +16,6 @@ from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
-from sot_tui.engine.daemon.hosting import EngineWriteLock
 from sot_tui.engine.executors import GrowingThreadPool
 from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.engine.service import Engine
@@ -27,7 +26,7 @@ from sot_tui.engine.window import socket_client
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
-from sot_tui.fleet.values.engine import EngineRole, ServiceFailure
+from sot_tui.fleet.values.engine import ServiceFailure
 from sot_tui.fleet.values.fleet import Fleet
 from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.settings import PushTarget
@@ -47,13 +46,6 @@ def kinds(home):
     desk = UserMailStore(home, state)
     rows = TerminalRecordStore(home, env, "box")
     paths.make_folder(home.disk, run_folder.run_folder_path(state, "r"))
-
-    def hosts():
-        hosting = EngineWriteLock(home, env, "")
-        stance = hosting.try_lock_and_decide_role().role
-        hosting.release()
-        return stance is EngineRole.HOST
-
     pause = RateLimitFile(home, state, PushTarget("http://localhost/topic", ""))
     return {
         "aside": (
@@ -79,12 +71,11 @@ def kinds(home):
             lambda: handle_links.link_handle_to_session(home, env, "a", "s"),
             lambda: handle_links.read_address_to_session_links(home, env, {"a": 1}),
         ),
-        "machine": (hosts, hosts),
         "pause": (lambda: pause.write(RateLimitPause(1.0, 1)), lambda: pause.read().refusals),
     }
 
 
-@pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "machine", "pause"])
+@pytest.mark.parametrize("kind", ["aside", "waiting", "draft", "row", "run", "session", "pause"])
 def test_file_in_a_newer_format_is_neither_read_nor_replaced(comm_home, kind):
     write, read = kinds(get_current_comm_home())[kind]
     write()

@@ -3,7 +3,6 @@
 import asyncio
 import json
 import os
-from pathlib import Path
 
 import pytest
 
@@ -13,7 +12,6 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.errors import RefusedError
 from sot_tui.base.git.check import TurnEnd
 from sot_tui.base.git.decision_file import read_decisions
-from sot_tui.base.text import short_hash
 from sot_tui.engine.client import AcceptTask, RejectTask, ReopenTask, StopAgentTerminal
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.lifecycle import commands, versions
@@ -30,7 +28,6 @@ from sot_tui.fleet.planned.followers import judge_follower
 from sot_tui.fleet.planned.task_file import RUNNING, StoredTask
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.status.attention import get_reason_agent_needs_user
-from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work import checkout
 from sot_tui.work.decisions import guard
 from tests.planned.stand_ins import (
@@ -181,19 +178,6 @@ async def test_acceptance_of_work_that_has_landed_does_not_bind_the_next_work_in
     assert worktree_task.agent.decision is None
 
 
-@pytest.mark.parametrize(
-    "stored", [{"has_unread_resolution": True}, {"resolution": {"prompt_id": "back"}}], ids=["finished", "begun"]
-)
-async def test_resolution_that_an_earlier_release_stored_is_not_accepted(worktree_task, stored):
-    path = Path(paths.tui_state_folder(os.environ), "decisions.json")
-    contents = json.loads(path.read_text())
-    contents["decisions"]["task:tax"] |= stored
-    path.write_text(json.dumps(contents))
-    if "resolution" in stored:  # it was under way
-        (worktree_task.folder / "tax.py").write_text("rate = 21\n")
-    assert "has changed since you accepted it" in read_clearance(worktree_task).late_change
-
-
 async def test_acceptance_settles_a_failure_that_was_there_but_not_a_later_one(task):
     await task.show(check=FAILS)
     assert task.phase is Phase.NEEDS_YOU
@@ -201,15 +185,6 @@ async def test_acceptance_settles_a_failure_that_was_there_but_not_a_later_one(t
     assert task.phase is Phase.ACCEPTED
     await task.show(check=FAILS | {"updated_at": task.engine.clock.now() + 1})
     assert task.phase is Phase.NEEDS_YOU
-
-
-@pytest.mark.parametrize(("suffix", "phase"), [("", Phase.ACCEPTED), ("+", Phase.ACCEPTED), ("0", Phase.TO_REVIEW)])
-async def test_mark_of_an_earlier_release_becomes_an_acceptance_of_the_same_version(task, suffix, phase):
-    commit(task.folder, {})
-    version = short_hash(repr((git(task.folder, "rev-parse", "HEAD"), ())))
-    UserPreferencesFile(task.core.home, os.environ).update_preferences(AGENT, {"accepted": version + suffix})
-    await task.start_service()
-    assert task.phase is phase
 
 
 async def test_task_keeps_its_id_and_its_acceptance_when_an_undo_gives_it_a_new_terminal(task):
@@ -290,15 +265,10 @@ async def finish_turn_ten_minutes_earlier(task, **check):
     await task.show(check=check)
 
 
-@pytest.mark.parametrize("is_from_release", [False, True])
 @pytest.mark.parametrize("problem", [{"turn_end": TurnEnd(has_question=True)}, FAILS])
-async def test_acceptance_hides_no_problem_of_a_turn_after_the_clock_was_set_back(task, problem, is_from_release):
+async def test_acceptance_hides_no_problem_of_a_turn_after_the_clock_was_set_back(task, problem):
     await task.start_service()
     await task.accept()
-    if is_from_release:
-        stored = task.agent.decision._replace(turn=None, read_turn=None, known_events=None)
-        task.core.update_fleet(decisions={task.agent.task_id: stored})
-        await settle()
     await finish_turn_ten_minutes_earlier(task, **problem)
     assert task.phase is Phase.NEEDS_YOU
     await task.accept()

@@ -127,19 +127,6 @@ def test_declined_secret_is_not_offered_again_but_a_new_one_is(pair):
 
 
 @pytest.mark.guard
-def test_secrets_that_were_offered_by_release_0_7_are_not_offered_again(pair):
-    pair.send_project()
-    (file,) = pair.night.machine.folder.rglob("servers.json")
-    stored = json.loads(file.read_text())
-    stored["links"] = [
-        {key: link[key] for key in ("project", "machine", "copy", "branches")} for link in stored["links"]
-    ]
-    stored["links"][0]["has_offered_secrets"] = True
-    file.write_text(json.dumps(stored))
-    assert pair.ask("propose_copy")["proposal"]["has_offered_secrets"]
-
-
-@pytest.mark.guard
 def test_unapproved_check_that_only_the_server_has_is_still_warned_of(pair):
     git(pair.project, "config", "--unset", "sot-tui.check")
     assert pair.ask("send_project", folder="~/shop")["good"]

@@ -1,6 +1,5 @@
 """A project's modules on PYTHONPATH do not get into our hooks, scripts and commands."""
 
-import json
 import os
 import shlex
 import subprocess
@@ -9,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from sot_tui.agents import catalog
-from sot_tui.base.program import CLEAR_PYTHON_VARIABLES
 from sot_tui.hooks import hook_entries
 from sot_tui.setup import scripts
 from tests.support.e2e.cli_sandbox import COMMAND
@@ -44,15 +42,6 @@ def run_beside(tmp_path):
 def test_hook_loads_no_module_of_the_project(run_beside, agent):
     command = hook_entries.build_hook_command(catalog.WITH_HOOKS[agent].hooks[0], shlex.quote(COMMAND))
     run_beside(LOADED_BY_PYTHON + LOADED_BY_US, "sh", "-c", command)
-
-
-def test_hooks_of_an_earlier_release_are_reported_and_replaced_but_not_missing():
-    current = hook_entries.with_hooks_installed({}, "claude", "/bin/sot-tui")
-    released = json.loads(json.dumps(current).replace(f"{CLEAR_PYTHON_VARIABLES}; ", ""))
-    assert hook_entries.has_hooks_that_load_project_code(released)
-    assert not hook_entries.find_missing_hook_entries(released, "claude", "/bin/sot-tui")
-    assert hook_entries.with_hooks_installed(released, "claude", "/bin/sot-tui") == current
-    assert not hook_entries.has_hooks_that_load_project_code(current)
 
 
 def test_message_script_loads_no_module_of_the_project(run_beside):

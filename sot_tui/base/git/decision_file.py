@@ -10,12 +10,8 @@ from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
-    from typing import Any
 
     from sot_tui.base.disk import Disk
-
-_LOST_VERSION = "lost"
-"""No files have this version, so the task has to be accepted again."""
 
 
 def _open_file(disk: Disk, environ: Mapping[str, str]) -> JsonFile:
@@ -24,17 +20,8 @@ def _open_file(disk: Disk, environ: Mapping[str, str]) -> JsonFile:
 
 def read_decisions(disk: Disk, environ: Mapping[str, str]) -> dict[str, Decision]:
     """Return the decisions by task id, oldest first. Raises UnreadableError."""
-    return _open_file(disk, environ).read_or_default_only_if_missing(_parse, {}, "move it away to accept tasks again")
-
-
-def _parse(fields: dict[str, Any]) -> dict[str, Decision]:
-    decisions = stored_as(dict[str, Decision], "decisions")(fields)
-    for task_id, decision in decisions.items():
-        # Earlier releases put a conflict's resolution in place of the version that the user had accepted.
-        if fields["decisions"][task_id].get("has_unread_resolution"):
-            work = decision.work._replace(tree=None) if decision.work else None
-            decisions[task_id] = decision._replace(accepted_version=_LOST_VERSION, work=work)
-    return decisions
+    parse = stored_as(dict[str, Decision], "decisions")
+    return _open_file(disk, environ).read_or_default_only_if_missing(parse, {}, "move it away to accept tasks again")
 
 
 def write_decisions(disk: Disk, environ: Mapping[str, str], decisions: Mapping[str, Decision]) -> None:

@@ -22,7 +22,7 @@ class DecidedWork(NamedTuple):
     worktree: str | None = None
     """The worktree's id (`folder_ids.py`), by which it is found after a restore or a move. A copy has it too."""
     fork: str | None = None
-    """The commit of the base on which `tree` was built. None from an earlier release."""
+    """The commit of the base on which `tree` was built, if that is known."""
 
 
 @json_keys(accepted_version="accepted", rejected_version="rejected", decided_at="at")
@@ -36,12 +36,12 @@ class Decision(NamedTuple):
     """The version that the engine last found, at the time `read_at`."""
     read_at: float = 0.0
     work: DecidedWork | None = None
-    """None for a decision of an earlier release, until the engine has read the task's files."""
+    """None until the engine has read the task's files."""
     followers: tuple[str, ...] = ()
     """The ids of the tasks that still build on this rejected work."""
     turn: TurnMark | None = None
     read_turn: TurnMark | None = None
-    """The last turns before the decision and before the reading of `version`. None from an earlier release."""
+    """The last turns before the decision and before the reading of `version`. Without them, times decide."""
     known_events: tuple[float, ...] | None = None
     """The check result, merge and returned request that the task had then, each identified by its time."""
 
@@ -50,7 +50,7 @@ class Decision(NamedTuple):
         return not turn.is_after(self.turn, self.decided_at)
 
     def knows_of(self, event_at: float) -> bool:
-        """Return whether the user has decided since this event. An earlier release kept only the decision's time."""
+        """Return whether the user has decided since this event. Without `known_events`, the times decide."""
         return self.decided_at >= event_at if self.known_events is None else event_at in self.known_events
 
     def was_read_after(self, turn: TurnMark) -> bool:

@@ -52,7 +52,7 @@ class Offer(NamedTuple):
     at: float
     tasks: tuple[OfferedTask, ...]
     check: str | None = None
-    """The check that ran without a failure; "" if none ran. None from a release up to 0.7."""
+    """The check that ran without a failure; "" if none ran. None if that is not known."""
 
     def find_task(self, folder: str) -> OfferedTask | None:
         return next((task for task in self.tasks if task.folder == folder), None)

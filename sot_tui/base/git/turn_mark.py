@@ -17,7 +17,7 @@ class TurnMark(NamedTuple):
     """
 
     def is_after(self, mark: TurnMark | None, recorded_at: float = 0.0) -> bool:
-        """Return whether this turn came after a record. One of an earlier release has no mark, and only its time."""
+        """Return whether this turn came after a record. One without a mark is compared by its time."""
         if mark is None:
             return self.stamp > recorded_at
         if not self.stamp or self.stamp == mark.stamp:

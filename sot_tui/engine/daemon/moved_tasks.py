@@ -95,7 +95,7 @@ class MovedTasks:
         self._state = paths.tui_state_folder(environ)
         self._tasks = read_task_file(home, environ)
         self._known = known_repositories.read_known_repositories(environ)
-        # An earlier release has kept no list of repositories.
+        # The list lacks a repository in which only a plan waits, or only agents of other terminals have worked.
         projects = {move.old, *folders} | {main for _, main in map(paths.split_worktree_path, folders)}
         projects |= {stored.task.project for stored in (*self._tasks.tasks, *self._tasks.finished)}
         candidates = {*self._known, *(f"{folder}/.git" for folder in projects)}

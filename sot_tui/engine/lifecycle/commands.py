@@ -61,8 +61,7 @@ def _stamp(context: CommandContext, fleet: Fleet, agent: AgentView, decision: De
         events.append(agent.check.result_stamp)
     if agent.pull_request.returned:
         events.append(agent.pull_request.returned.at)
-    at = max(now, turn.stamp)  # earlier releases go by this time, and the clock may have been set back
-    return decision._replace(decided_at=at, read_at=at, turn=turn, read_turn=turn, known_events=tuple(events))
+    return decision._replace(decided_at=now, read_at=now, turn=turn, read_turn=turn, known_events=tuple(events))
 
 
 @command_handler(AcceptTask, log=EventTopic.MERGE, rescan=False)

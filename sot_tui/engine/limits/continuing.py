@@ -231,9 +231,7 @@ def copy_conversation_to_account(home: CommHome, row: Row, account: str, environ
         raise FileNotFoundError(errno.ENOENT, "that account is gone")
     source = _find_current_folder(home, row, environ)
     target = folders[account]
-    conversation_id = conversations.read_conversation_id(home, row_folder, row.agent)
-    if conversation_id is None:
-        conversation_id = conversations.find_conversation_for_legacy_row(definition, source, row.root, row.created)
+    conversation_id = conversations.read_conversation_id(home, row_folder, row.agent) or ""
     files = conversations.find_transcript_files(definition, source, conversation_id) if conversation_id else []
     if not files and conversations.can_resume_conversation(definition, source, conversation_id):
         raise PermissionError(errno.EACCES, f"{source} cannot be read")

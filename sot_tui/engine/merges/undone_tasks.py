@@ -48,7 +48,4 @@ async def _relist_planned_task(core: EngineCore, task: MergedTask, row: str) -> 
     store = core.get(TaskStore)
     with suppress(SotError):
         async with store:
-            # Earlier releases stored no id with a merged task.
-            in_folder = [stored.task.id for stored in store.contents.finished if stored.task.folder == task.folder]
-            if task.task_id or in_folder:
-                await store.relist(task.task_id or in_folder[-1], row)
+            await store.relist(task.task_id, row)

@@ -6,7 +6,6 @@ never arrived. Whatever cannot be proved is left to the user.
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from sot_tui.agents.report import DONE, ERROR, IDLE, REPORT
@@ -80,7 +79,7 @@ class CutOffDeliveries:
         """Return whether the channel that was given the prompt may still be holding it."""
         if prompt.attempt == server_route.QueueCommandRoute.route_id:
             return True  # Codex's own queue cannot be read
-        if prompt.attempt.startswith(BY_KEYS):
+        if prompt.attempt == BY_KEYS:
             return False
         plugin = self._find_plugin(agent)
         was_reloaded = plugin is not None and plugin.route_id != prompt.attempt
@@ -92,7 +91,7 @@ class CutOffDeliveries:
         A prompt in the log was delivered. Its absence counts only with `may_be_lost`, and only if the agent has run no
         turn since. In our own terminal the input box then decides, because the text may still stand there.
         """
-        began = _get_attempt_time(prompt)
+        began = prompt.attempted_at or 0.0
         if not began:  # the log may hold an earlier prompt with the same text
             return None
         try:
@@ -135,13 +134,6 @@ class CutOffDeliveries:
             return True
         snapshot = await self._rows.screens.read_screen(agent.row.id)  # the fleet also calls a seen `done` idle
         return isinstance(snapshot, TerminalSnapshot) and snapshot.signs.report.state == IDLE
-
-
-def _get_attempt_time(prompt: StoredPrompt) -> float:
-    """Return when the delivery began, or 0. Up to 0.4.0, only a typed prompt had a time, as part of `attempt`."""
-    if typed := re.fullmatch(rf"{BY_KEYS}:(\d+\.\d+)", prompt.attempt):
-        return float(typed[1])
-    return prompt.attempted_at or 0.0
 
 
 def _is_logged_as(prompt: StoredPrompt, logged: str) -> bool:

@@ -356,7 +356,7 @@ class PromptQueueWorker:
 
         if status is not DeliveryStatus.NOT_NOW:
             self._left_in_box = (
-                prompt.id if prompt.attempt.startswith(BY_KEYS) and status is not DeliveryStatus.DELIVERED else ""
+                prompt.id if prompt.attempt == BY_KEYS and status is not DeliveryStatus.DELIVERED else ""
             )
         if handed_back:
             self.refusals[prompt.id] = delivery.reason or "the agent refused it"

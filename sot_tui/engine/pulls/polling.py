@@ -129,8 +129,7 @@ class PullRequestPoller:
         effect, the folder is linked to its cached pull request.
         """
         pull = self._tracker.link_folder_to_pull_request(folder, checkout).pull
-        # An entry that an earlier version cached has no base, and its repository has no address to poll.
-        if pull and pull.base and pull.state != CLOSED:
+        if pull and pull.state != CLOSED:
             return ""
         return matching.fingerprint_pushed_state_of_branch(checkout)
 

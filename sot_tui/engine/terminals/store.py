@@ -12,7 +12,7 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sot_tui.agents import arguments, catalog
+from sot_tui.agents import catalog
 from sot_tui.base import config, json_file, paths, text_encoding
 from sot_tui.comm import names
 from sot_tui.engine.terminals.row import Row
@@ -130,14 +130,6 @@ def parse_terminal_record(text: str, slug: str) -> Row:
     agent = _get_string(data, "agent") or default_definition.key
     if not names.is_file_safe_handle(agent):
         raise ValueError("its agent is no agent's name")
-    program = _get_string(own, "program")
-    # Earlier releases stored `claude --model opus` as a plain command.
-    definition = arguments.find_interactive_agent_in_command(command, catalog.BUILT_IN)
-    if agent == catalog.SHELL.key and definition:
-        agent = definition.key
-        program = command[0]
-        extra = command[1:]
-        command = ()
     created = data.get("created", 0)
     handle = _get_string(data, "agent_handle")
     name = _get_string(data, "agent_name")
@@ -155,7 +147,7 @@ def parse_terminal_record(text: str, slug: str) -> Row:
         account=_get_string(data, "account"),
         command=command,
         arguments=extra,
-        program=program,
+        program=_get_string(own, "program"),
         folder=_get_string(own, "folder"),
         beside=_get_string(own, "beside"),
         is_shared=own.get("shared") is True,

@@ -114,7 +114,7 @@ class TaskFileContents(NamedTuple):
     plans: tuple[str, ...] = ()
     """The ids of the latest plans, so that a repeated command is recognised."""
     finished: tuple[StoredTask, ...] = ()
-    """The tasks that ran and are still listed, and the latest others, from which an older release plans a list."""
+    """The tasks that ran and are still listed, and the latest others, which an undo can list again."""
 
     @property
     def planned(self) -> dict[str, PlannedTask]:

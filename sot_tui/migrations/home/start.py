@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 
-from sot_tui.base import machine_name, paths
+from sot_tui.base import about, machine_name, paths
 from sot_tui.base.clock import SystemClock
 from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
@@ -41,17 +41,27 @@ def migrate_for_command(environ: Mapping[str, str], verb: str = "") -> None:
     """Bring the home up to date for a subcommand or the dashboard, unless an engine runs. Raises MigrationError."""
     data = _describe_home(Disk(), SystemClock(), environ)
     try:
-        if not data.is_current() and os.access(paths.daemon_state_folder(environ), os.W_OK):
-            _migrate_without_engine(data, environ)
+        if not data.is_current() and _may_have_old_data(environ):
+            _migrate_without_engine(data, environ, verb)
     except MigrationError:
         if verb not in _MESSAGE_VERBS:
             raise
 
 
-def _migrate_without_engine(data: StoredData, environ: Mapping[str, str]) -> None:
+def _may_have_old_data(environ: Mapping[str, str]) -> bool:
+    """A command creates no state root just to store the number, but `hooks install` has worked without one."""
+    state = paths.daemon_state_folder(environ)
+    if os.path.exists(state):
+        return os.access(state, os.W_OK)
+    from sot_tui.migrations.home.agent_setup import has_old_agent_setup
+
+    return has_old_agent_setup(environ)
+
+
+def _migrate_without_engine(data: StoredData, environ: Mapping[str, str], verb: str) -> None:
     from sot_tui.caller import user_check
     from sot_tui.comm.home import get_current_comm_home
-    from sot_tui.wire import daemon_lock
+    from sot_tui.wire import daemon_lock, versions
 
     home = get_current_comm_home()
     if user_check.explain_why_caller_is_not_user(home, environ, os.getpid()):
@@ -65,6 +75,13 @@ def _migrate_without_engine(data: StoredData, environ: Mapping[str, str]) -> Non
                 _run_home_steps(data, environ)
             finally:
                 daemon_lock.release_daemon_lock(home, lock)
+        elif isinstance(lock, daemon_lock.DaemonLockUnavailable):
+            if not os.path.lexists(paths.daemon_lock_path(environ)):  # on a network mount, no engine has ever run
+                _run_home_steps(data, environ)
+        elif verb == "merge" and lock.pid and lock.version != about.get_package_version():
+            # In the old forms, a landing would miss a sandboxed task, or an acceptance that is out of date.
+            advice = versions.format_upgrade_advice(home, environ)
+            raise MigrationError(f"nothing is merged while an older sot-tui runs: {advice}")
 
 
 def _run_home_steps(data: StoredData, environ: Mapping[str, str]) -> None:
@@ -83,5 +100,5 @@ def _describe_home(disk: Disk, clock: Clock, environ: Mapping[str, str]) -> Stor
         format_file=machine_name.machine_name_file_path(environ),
         lock_file=f"{state}/migration.lock",
         backup_folder=f"{state}/backups",
-        folders={"state": state, "config": paths.config_folder(environ)},
+        folders={"state": state, "config": paths.config_folder(environ), "home": paths.home_folder(environ)},
     )

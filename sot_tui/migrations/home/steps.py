@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.migrations.home import past_tasks
+from sot_tui.migrations.home.agent_setup import convert_agent_setup
+from sot_tui.migrations.home.past_tasks import set_past_tasks_aside
+from sot_tui.migrations.home.prompts import convert_prompts
+from sot_tui.migrations.home.remotes import convert_remotes
+from sot_tui.migrations.home.tasks import convert_tasks
+from sot_tui.migrations.home.terminals import convert_terminals
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from sot_tui.migrations.files import BackedUpFiles
-
-STEPS: Mapping[int, Callable[[BackedUpFiles, Mapping[str, str]], None]] = {
-    60: past_tasks.set_past_tasks_aside,
+STEPS = {
+    54: convert_tasks,
+    55: convert_prompts,
+    56: convert_terminals,
+    57: convert_remotes,
+    58: convert_agent_setup,
+    60: set_past_tasks_aside,
 }
-"""Each gets the environment. The last number is `FORMAT` in `start.py`."""
+"""The last number is `FORMAT` in `start.py`."""

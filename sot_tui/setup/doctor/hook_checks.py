@@ -45,7 +45,8 @@ class HookInstallStatus(NamedTuple):
     """How many hook entries a complete install has."""
     error: str = ""
     """Why the settings could not be read."""
-    loads_project_code: bool = False
+    differs: bool = False
+    """Whether some of the missing entries are there in another form."""
 
 
 def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -106,9 +107,8 @@ def assess_hook_installation(status: HookInstallStatus) -> DoctorFinding:
         return ok(what, f"{status.agent} is not installed: there is no {os.path.dirname(status.path)}", quiet=True)
     if status.error:
         return fault(what, status.error, f"${{EDITOR:-vi}} {quote_for_shell(status.path)}")
-    if status.loads_project_code and not status.missing:
-        fact = f"those in {status.path} are from an earlier release, and can run a project's code through PYTHONPATH"
-        return warn(what, fact, SETUP)
+    if status.differs:
+        return warn(what, f"those in {status.path} differ from what sot-tui installs", SETUP)
     if not status.missing:
         return ok(what, f"installed in {status.path}", quiet=True)
     amount = "not" if status.missing == status.total else f"only {status.total - status.missing} of {status.total}"
@@ -159,12 +159,11 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
         missing = hook_entries.find_missing_hook_entries(
             current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
         )
-        status = status._replace(total=len(hook_entries.required_hook_entries(current, agent, notify=notify)))
+        total = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
+        present = [entry for entry, _, _ in hook_entries.find_installed_entries(current, agent)]
     except SotError as error:
         return status._replace(error=error.message)
-    return status._replace(
-        missing=len(missing), loads_project_code=hook_entries.has_hooks_that_load_project_code(current)
-    )
+    return status._replace(missing=len(missing), total=total, differs=any(entry in present for entry in missing))
 
 
 def check_agent_start_options(

@@ -49,7 +49,7 @@ def unmark(top: str) -> None:
 def is_marked(top: str) -> bool:
     """Return whether the worktree `top` holds a sandboxed task's work."""
     top = os.path.realpath(top)
-    return any(map(_has_mark, {top, _find_first_path(top)}))
+    return any(os.path.lexists(_get_path(path)) for path in (top, _find_first_path(top)))
 
 
 def is_branch_marked(repo: Repository, branch: str) -> bool:
@@ -84,11 +84,6 @@ def is_terminal_sandboxed(row_id: str) -> bool:
 
 def _get_terminal_path(row_id: str) -> str:
     return f"{paths.row_folder(os.environ, row_id)}/sandboxed"
-
-
-def _has_mark(top: str) -> bool:
-    # Only a sandboxed task's worktree ever gets caches.
-    return os.path.lexists(_get_path(top)) or os.path.isdir(side_folders.get_path(side_folders.CACHES, top))
 
 
 def _find_first_path(top: str) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 import subprocess
 from pathlib import Path
@@ -633,20 +632,6 @@ def test_install_uses_the_link_on_the_search_path_or_else_the_path_of_the_progra
     (other / "sot-tui").write_text("#!/bin/sh\n")
     (other / "sot-tui").chmod(0o755)
     assert installed(f"{other}:{own}:{SYSTEM_PATH}") == guarded.format(QUOTED_COMMAND)
-
-
-def test_diff_against_a_complete_first_release_install_shows_what_is_new_and_exits_0(box):
-    path = Path(os.environ["HOME"], ".codex", "hooks.json")
-    path.parent.mkdir()
-    box.env["PATH"] = SYSTEM_PATH
-    for events, code in ((("prompt", "permission", "heartbeat", "stop"), 0), (("prompt", "permission"), 1)):
-        handlers = {
-            event: {"type": "command", "command": f"{QUOTED_COMMAND} hook {event} --agent codex"} for event in events
-        }
-        hooks = {GOOD[event]["hook_event_name"]: [{"hooks": [one]}] for event, one in handlers.items()}
-        path.write_text(json.dumps({"hooks": hooks}))
-        ended, out, _ = box.run("hooks", "diff")
-        assert (ended, b"hook interrupt" in out) == (code, True)
 
 
 def test_uninstall_removes_the_extension_unless_the_user_changed_it(box):

@@ -13,13 +13,14 @@ import sys
 import time
 import traceback
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.base.git.task_records import Outcome, read_task_records
 from sot_tui.base.machine_name import machine_name_file_path
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.migrations.home import steps as home_steps
+from sot_tui.migrations.home import steps as home_steps, tasks as home_tasks
 from sot_tui.migrations.home.start import migrate_for_engine
 from sot_tui.migrations.repository import steps as repository_steps
 from sot_tui.migrations.repository.start import migrate_repositories
@@ -133,7 +134,9 @@ def list_differences(tree, other):
     )
 
 
-def test_next_start_finishes_a_migration_that_was_killed_before_any_of_its_changes(home):
+def test_next_start_finishes_a_migration_that_was_killed_before_any_of_its_changes(home, monkeypatch):
+    now = time.time()
+    monkeypatch.setattr(home_tasks, "time", SimpleNamespace(time=lambda: now))  # of an acceptance that moves
     original = read_tree(home)
     migrate()
     tree = read_tree(home)
@@ -149,7 +152,7 @@ def test_next_start_finishes_a_migration_that_was_killed_before_any_of_its_chang
 
 
 def restore_backups(home):
-    places = {"state": home / ".local/state/sot", "config": home / ".config/sot"}
+    places = {"state": home / ".local/state/sot", "config": home / ".config/sot", "home": home}
     for copy in list(home.glob("**/backups/*/*")):
         shutil.copytree(copy, places.get(copy.name, copy.parents[2]), dirs_exist_ok=True)
 

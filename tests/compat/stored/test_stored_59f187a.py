@@ -131,7 +131,7 @@ def test_reinstalling_and_removing_hooks_leaves_only_those_of_the_user(stored):
     assert {agent: one.get("fault") or None for agent, one in status.items()} == dict.fromkeys(HOOK_FILES)
     assert {state for one in status.values() for state in one["skills"].values()} <= {"ours", "other"}
     assert status["claude"]["usage"]
-    assert [run(f"sot-tui hooks {verb}")[0] for verb in ("diff", "install", "status")] == [0, 0, 0]
+    assert [run(f"sot-tui hooks {verb}")[0] for verb in ("diff", "install", "status")] == [1, 0, 0]
     assert len(installed(stored, "claude")) == len(set(installed(stored, "claude")))
     run("sot-tui hooks uninstall")
     assert installed(stored, "claude") == [("Stop", None, "true own-hook")]

@@ -253,9 +253,8 @@ def write_log(folder, text):
         (None, {"report": StatusReport(IDLE, source=FILE)}, 60, UNKNOWN),
     ],
 )
-@pytest.mark.parametrize("attempt", [{"attempt": "keys", "attempted_at": EPOCH}, {"attempt": f"keys:{EPOCH}"}])
 async def test_typed_prompt_is_typed_again_only_if_the_idle_agent_never_got_it(
-    engine, monkeypatch, tmp_path, attempt, log, agent, waited, status
+    engine, monkeypatch, tmp_path, log, agent, waited, status
 ):
     async def find_empty_box(*_):
         return DeliveryResult(NOT_NOW)
@@ -268,7 +267,9 @@ async def test_typed_prompt_is_typed_again_only_if_the_idle_agent_never_got_it(
     monkeypatch.setattr(keyboard, "finish_typing", find_empty_box)
     engine.terminals.screens = SimpleNamespace(read_screen=read_screen)
     engine.show(**{"session": write_log(tmp_path, log)} | agent)
-    result = await engine.router.recover_interrupted_delivery(engine.agent, make_prompt(**attempt), waited)
+    result = await engine.router.recover_interrupted_delivery(
+        engine.agent, make_prompt(attempt="keys", attempted_at=EPOCH), waited
+    )
     assert (result and result.status) is status
 
 

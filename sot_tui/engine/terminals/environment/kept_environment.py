@@ -44,7 +44,7 @@ class EnvironmentRecord(NamedTuple):
 
     @property
     def is_known(self) -> bool:
-        """False if an earlier release has started the agent, and kept no names."""
+        """False if not even the names of the agent's variables are stored."""
         return bool(self.environment.names or self.environment.salt)
 
 
@@ -209,7 +209,7 @@ def _is_from_desktop(environ: Mapping[str, str], name: str) -> bool:
 
 def _may_differ(record: EnvironmentRecord, name: str, caller: Mapping[str, str]) -> bool:
     """Return whether any value of a variable will do, since no shell is known to have exported it."""
-    if not record.environment.salt:  # an earlier release kept no checksums
+    if not record.environment.salt:  # there are no checksums to compare with
         return True
     exports = f"{dict(record.variables).get(EXPORTS_VARIABLE, '')} {caller.get(EXPORTS_VARIABLE, '')}".split()
     return name not in exports and not agent_environment.may_choose_account(name)

@@ -47,7 +47,7 @@ class TerminalEnvironments:
             file._replace(path=f"{file.path}.{conversation}").write(fields)
 
     def record_if_unknown(self, row: Row, capsule_env: Mapping[str, str]) -> None:
-        """Record the provider of a running agent that an earlier release has started. Raises OSError.
+        """Record the provider of a running agent that has no record yet. Raises OSError.
 
         Its other variables cannot be told from those that we have added, so they are left to the user's shell.
         """
@@ -81,7 +81,7 @@ class TerminalEnvironments:
         except UnreadableError as error:
             return RestoredEnvironment(caller, failure=error.message)
         if task and not record.is_known:
-            record = EnvironmentRecord(_allow_inherited_to_lack(task.environment), task.variables)
+            record = EnvironmentRecord(task.environment, task.variables)
         if last and not record.is_known:
             return RestoredEnvironment(environment_origin.continue_in_session(last, caller))
         return kept_environment.restore_environment(
@@ -114,14 +114,6 @@ def mark_additions(launch_env: Mapping[str, str], shell_env: Mapping[str, str]) 
     added = {name for name, value in launch_env.items() if value != shell_env.get(name)}
     added.update(shell_env.get(ADDED_VARIABLE, "").split())
     return {**launch_env, ADDED_VARIABLE: " ".join(sorted(added))}
-
-
-def _allow_inherited_to_lack(kept: KeptEnvironment) -> KeptEnvironment:
-    """A plan without checksums does not tell what was merely inherited, such as TZ. That holds no started task."""
-    if kept.salt:
-        return kept
-    inherited = (name for name in kept.names if name not in kept.set_by_hand)
-    return kept._replace(optional=tuple(name for name in inherited if not agent_environment.may_choose_account(name)))
 
 
 def _read_record(file: JsonFile) -> EnvironmentRecord:

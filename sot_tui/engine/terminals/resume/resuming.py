@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sot_tui.agents import arguments, chosen_model, conversations, permission_modes, unreported_conversations
@@ -40,9 +39,7 @@ def find_latest_conversation_id(
         if newest is not None:
             return newest if definition.resume else ""
     if stored_id is None:
-        if not _is_from_format_1(row, definition, row_folder):
-            return ""
-        return conversations.find_conversation_for_legacy_row(definition, folder, row.root, row.created)
+        return ""
     if conversations.can_resume_conversation(definition, folder, stored_id):
         return stored_id
     # A wrapper script may have given the last run another config folder.
@@ -102,12 +99,6 @@ def _has_new_arguments(home: CommHome, row: Row, row_folder: str) -> bool:
     except OSError:
         return True
     return row.arguments != earlier
-
-
-def _is_from_format_1(row: Row, definition: AgentDefinition, row_folder: str) -> bool:
-    """Return whether a terminal last ran in the first release, and not another agent or none at all."""
-    has_stored_any = any(Path(row_folder).glob(f"{conversations.FILE}.*"))
-    return bool(definition.format_1_prompt and row.run) and not has_stored_any
 
 
 def _read_final_screen(home: CommHome, row_folder: str) -> list[str]:

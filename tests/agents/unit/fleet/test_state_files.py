@@ -2,14 +2,12 @@
 
 import json
 import shlex
-from pathlib import Path
 
 import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.json_file import DamagedFileError
 from sot_tui.fleet import former_names, queue_file, snoozes, unopened_mail
-from sot_tui.fleet.planned.conditions import AT, StartCondition
 from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
 from tests.support.state_scene import scene
@@ -71,16 +69,6 @@ def test_queue_without_its_prompts_is_damaged_rather_than_empty(scene):
 def test_updated_marks_are_saved(scene):
     UserPreferencesFile(scene.home, scene.environ).update_preferences("h", {"note": "Mine"})
     assert UserPreferencesFile(scene.home, scene.environ).read().get_agent_annotations("h").note == "Mine"
-
-
-def test_queue_with_a_waiting_prompt_looks_paused_to_an_older_release(scene):
-    prompt = queue_file.StoredPrompt("p", "go", skips_pause=True, when=StartCondition(AT, 1.0))
-    stored = queue_file.QueueFileContents({"row:r": queue_file.StoredPromptQueue((prompt,))})
-    queue_file.write_queue_file(scene.home, scene.environ, stored)
-    older = json.loads(Path(queue_file.queue_file_path(scene.environ)).read_text())["queues"]["row:r"]
-    assert older.get("hold") == queue_file.BY_USER
-    assert not older["prompts"][0].get("skips_pause")
-    assert queue_file.read_queue_file(scene.home, scene.environ) == stored
 
 
 def test_only_its_own_unopened_mail_follows_a_moved_comm_home(scene):

@@ -255,14 +255,6 @@ def test_entry_that_only_resembles_a_notifier_entry_belongs_to_the_user(command:
         assert set(PUSHES) <= set(commands(both))
 
 
-def test_install_without_the_optional_form_hook_is_still_complete() -> None:
-    current = hook_entries.with_hooks_installed({}, "claude", "sot-tui")
-    earlier = {"hooks": {event: groups for event, groups in current["hooks"].items() if event != "Elicitation"}}
-    assert hook_entries.find_missing_hook_entries(earlier, "claude", "sot-tui") == []
-    assert hook_entries.are_required_hooks_installed(earlier, "claude", "sot-tui")
-    assert hook_entries.with_hooks_installed(earlier, "claude", "sot-tui") == current
-
-
 @pytest.mark.guard
 def test_hook_that_the_user_wrapped_or_moved_does_not_count_as_ours():
     def under(event, command):

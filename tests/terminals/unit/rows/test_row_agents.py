@@ -80,20 +80,6 @@ def test_conversation_is_sought_in_the_agents_folder_even_if_changed_or_unreadab
     assert MINE in argv(ROW, programs, resumes=True), "what cannot be read is not absent"
 
 
-def test_format_1_row_resumes_the_conversation_that_began_as_a_rows_does(programs):
-    config = f"{programs['HOME']}/.claude"
-    row = replace(ROW, run="1")
-    conversation(config, OTHER, '{"cwd":"/src/api","content":"by claude -p"}')
-    assert "--resume" not in argv(row, programs, resumes=True)
-    conversation(config, MINE, '{"cwd":"/src/api","content":"/sot-session-start"}')
-    assert argv(row, programs, resumes=True)[1:3] == ("--resume", MINE)
-    assert "--resume" not in argv(replace(row, root="/src/web"), programs, resumes=True)
-    assert "--resume" not in argv(replace(row, created=1 << 40), programs, resumes=True)
-    assert "--resume" not in argv(ROW, programs, resumes=True), "it has never run"
-    conversations.store_conversation_id(HOME, paths.row_folder(programs, row.id), "codex", OTHER)
-    assert "--resume" not in argv(row, programs, resumes=True), "it has run only another agent"
-
-
 def test_codex_that_never_started_does_not_resume_its_folders_newest_conversation(programs):
     log = Path(programs["HOME"], f".codex/sessions/2026/01/01/rollout-x-{OTHER}.jsonl")
     log.parent.mkdir(parents=True)

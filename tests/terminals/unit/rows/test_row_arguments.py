@@ -18,7 +18,7 @@ from sot_tui.base import paths
 from sot_tui.base.errors import SotError
 from sot_tui.caller import start_defaults
 from sot_tui.comm.home import CommHome
-from sot_tui.engine.terminals import launch, store
+from sot_tui.engine.terminals import launch
 from sot_tui.engine.terminals.environment import agent_environment
 from sot_tui.engine.terminals.environment.agent_shell import AgentShell
 from sot_tui.engine.terminals.row import Row
@@ -196,11 +196,9 @@ def test_opencode_row_does_not_use_the_background_service(environ):
         ("vim claude", "none"),
     ],
 )
-def test_stored_command_that_starts_an_agent_is_loaded_as_that_agent(command, agent):
-    words = tuple(command.split())
-    row = store.parse_terminal_record(store.format_terminal_record(replace(row_of("none"), command=words)), "api")
-    assert (row.agent, row.command or (row.program, *row.arguments)) == (agent, words)
-    assert store.parse_terminal_record(store.format_terminal_record(row), "api") == row
+def test_command_that_starts_an_agent_is_recognised(command, agent):
+    definition = arguments.find_interactive_agent_in_command(command.split(), catalog.BUILT_IN)
+    assert (definition or catalog.SHELL).key == agent
 
 
 @pytest.mark.parametrize(
