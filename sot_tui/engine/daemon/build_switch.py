@@ -9,12 +9,10 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, NamedTuple
 
-from sot_tui.base.git.check import CheckState
 from sot_tui.base.process_backends import posix_lock
-from sot_tui.engine.checks.base_trial import BaseTrials
 from sot_tui.engine.daemon import installed_build
+from sot_tui.engine.jobs.worker_process import BusyWorkers
 from sot_tui.fleet.merges import MergeState
-from sot_tui.fleet.status.reviews import RUNNING
 from sot_tui.wire.daemon_lock import HeldDaemonLock
 
 if TYPE_CHECKING:
@@ -22,10 +20,9 @@ if TYPE_CHECKING:
 
     from sot_tui.base.clock import Clock
     from sot_tui.engine.service import Engine
-    from sot_tui.fleet.values.fleet import Fleet
 
 CHECK_WAIT_SECS = 600.0
-"""How long checks and reviews may delay the switch. On a busy night one always runs, and they can be repeated."""
+"""How long checks and reviews may delay the switch. They can be repeated, and all later jobs wait for them."""
 _LOCKS_VARIABLE = "SOT_TUI_KEPT_LOCKS"
 """The daemon's pid and three descriptors, -1 for a missing one. Builds pass it to each other, so its form is fixed."""
 
@@ -54,22 +51,19 @@ class SwitchRule:
         self._deadline: float | None = None
         """When checks and reviews stop counting. The first call of `allows_switch` sets it."""
 
-    def allows_switch(self, fleet: Fleet, *, is_checking_base: bool = False) -> bool:
+    def allows_switch(self, engine: Engine) -> bool:
         self._deadline = self._deadline or self._clock.monotonic() + CHECK_WAIT_SECS
-        if any(merge.state is MergeState.RUNNING for merge in fleet.merges.values()):
-            return False
-        is_checking = is_checking_base or any(check.state is CheckState.CHECKING for check in fleet.checks.values())
-        is_reviewing = any(review.state == RUNNING for review in fleet.reviews.values())
-        return not (is_checking or is_reviewing) or self._clock.monotonic() >= self._deadline
+        # A job that began after the upgrade is shown as running, but only waits for the next engine.
+        if not engine.core.get(BusyWorkers):
+            return True
+        is_landing = any(merge.state is MergeState.RUNNING for merge in engine.fleet.merges.values())
+        return not is_landing and self._clock.monotonic() >= self._deadline
 
 
 async def wait_for_moment_to_switch(engine: Engine) -> str:
     """Return the version of a newly installed build, once stopping the engine would cut no work short."""
     rule = SwitchRule(engine.core.home.clock)
-    trials = engine.core.get(BaseTrials)
-    return await installed_build.wait_for_new_build(
-        lambda: rule.allows_switch(engine.fleet, is_checking_base=trials.is_running)
-    )
+    return await installed_build.wait_for_new_build(lambda: rule.allows_switch(engine))
 
 
 def exec_with_locks(locks: KeptLocks, environ: Mapping[str, str]) -> None:

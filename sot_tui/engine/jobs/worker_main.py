@@ -44,8 +44,9 @@ class WorkerConnection:
         except (OSError, ValueError) as error:
             raise RefusedError("the engine has stopped") from error
 
-    def call_engine_function(self, name: str, value: object = None) -> Any:
-        self.send({"call": name, "value": value})
+    def call_engine_function(self, name: str, value: object = None, *, is_idle: bool = False) -> Any:
+        """`is_idle` tells the engine that it need not wait for this worker before it moves to a new build."""
+        self.send({"call": name, "value": value, "idle": is_idle})
         reply = self.receive()
         if "error" in reply:
             raise RefusedError(reply["error"])
@@ -102,7 +103,7 @@ class ProgressReporter:
 def _wait_until_cancelled(engine: WorkerConnection, heartbeat: str) -> None:
     with suppress(RefusedError):  # the engine has gone, or the user has cancelled the task
         while True:
-            engine.call_engine_function(heartbeat, {"step": _OTHER_BUILD, "output": [_OTHER_BUILD]})
+            engine.call_engine_function(heartbeat, {"step": _OTHER_BUILD, "output": [_OTHER_BUILD]}, is_idle=True)
             time.sleep(_WAITING_REPORT_SECS)
 
 

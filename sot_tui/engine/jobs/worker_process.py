@@ -13,6 +13,7 @@ import socket
 import subprocess
 import sys
 import threading
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from sot_tui.base import about
@@ -25,7 +26,7 @@ from sot_tui.fleet import labels, occupants
 from sot_tui.fleet.values.registry import RegistryReadStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from sot_tui.agents.occupant import AgentOrShellInFolder
     from sot_tui.engine.core import EngineCore
@@ -37,6 +38,26 @@ _MAX_LINE_BYTES = 1 << 26
 
 class WorkerDiedError(RefusedError):
     """The worker exited without a result."""
+
+
+class BusyWorkers:
+    """An engine's workers that run a task. One of another build only waits for the next engine, and does not count."""
+
+    def __init__(self, _core: EngineCore) -> None:
+        self._workers: set[object] = set()
+
+    def __len__(self) -> int:
+        return len(self._workers)
+
+    @contextmanager
+    def counting_one(self) -> Iterator[Callable[[], None]]:
+        """Count a worker until the block ends, or the yielded function is called."""
+        worker = object()
+        self._workers.add(worker)
+        try:
+            yield lambda: self._workers.discard(worker)
+        finally:
+            self._workers.discard(worker)
 
 
 class WorkerLauncher:
@@ -65,7 +86,8 @@ class WorkerLauncher:
         """
         handlers |= {"occupants": self._list_occupants, "end": self._remove_agent}
         request = {"build": about.get_package_version(), "home": self._core.home.path, **task}
-        data = await _talk_to_worker(self._core.pool.run, environ, request, handlers, self._module)
+        with self._core.get(BusyWorkers).counting_one() as mark_idle:
+            data = await _talk_to_worker(self._core.pool.run, environ, request, handlers, self._module, mark_idle)
         result: T = decode_value(result_type, data, lenient=True)
         return result
 
@@ -91,6 +113,7 @@ async def _talk_to_worker(
     request: Mapping[str, object],
     handlers: Mapping[str, Callable[[Any], Awaitable[object]]],
     module: str,
+    mark_idle: Callable[[], None],
 ) -> Any:
     """Start a worker, send it `request`, and answer its calls with `handlers` until it sends its result.
 
@@ -109,6 +132,8 @@ async def _talk_to_worker(
                     raise RefusedError(message["error"])
                 if "call" not in message:
                     return message["value"]
+                if message.get("idle"):
+                    mark_idle()
                 try:
                     reply = {"value": await handlers[message["call"]](message["value"])}
                 except SotError as error:

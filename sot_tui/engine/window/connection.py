@@ -200,8 +200,9 @@ class EngineConnection:
             transport = self._find_answering_transport()
             if transport is None or self._is_window_of_engine_that_moves_first(transport):
                 return False
-            hosts_engine = isinstance(transport, Engine) and transport.fleet.is_host
-            return (not hosts_engine or rule.allows_switch(transport.fleet)) and can_close()
+            if isinstance(transport, Engine) and transport.fleet.is_host and not rule.allows_switch(transport):
+                return False
+            return can_close()
 
         await installed_build.wait_for_new_build(can_restart)
 

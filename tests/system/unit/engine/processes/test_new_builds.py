@@ -1,13 +1,16 @@
 """When a running process may move to what its installation holds."""
 
-import asyncio
+import os
 from types import SimpleNamespace
 
 import pytest
 
 from sot_tui.base import about
-from sot_tui.base.git.check import CheckState, WorkCheck
+from sot_tui.base.errors import RefusedError
+from sot_tui.comm.home import get_current_comm_home
+from sot_tui.engine.core import EngineCore
 from sot_tui.engine.daemon import build_switch, installed_build
+from sot_tui.engine.jobs.worker_process import BusyWorkers, WorkerLauncher
 from sot_tui.fleet.merges import MergeQueueEntry, MergeState
 from sot_tui.fleet.values.fleet import Fleet
 from tests.support.fake_system import JumpingClock
@@ -67,18 +70,38 @@ async def test_process_moves_after_any_install_if_builds_were_made_without_git(m
     assert await watch(monkeypatch, [build], running=build) == ("1.0.0", 1)
 
 
-async def test_daemon_waits_for_any_landing_but_only_for_a_while_for_checks(monkeypatch):
+LANDING = Fleet(merges={"m": MergeQueueEntry("m", "a", "a", "topic", "main", state=MergeState.RUNNING)})
+
+
+def test_engine_waits_for_any_landing_but_only_for_a_while_for_other_workers():
     clock = JumpingClock()
-    core = SimpleNamespace(home=SimpleNamespace(clock=clock), get=lambda _: SimpleNamespace(is_running=False))
-    engine = SimpleNamespace(core=core, fleet=Fleet())
-    monkeypatch.setattr(installed_build, "wait_for_new_build", lambda can_restart: asyncio.sleep(0, can_restart))
-    can_restart = await build_switch.wait_for_moment_to_switch(engine)
-    assert can_restart()
+    rule = build_switch.SwitchRule(clock)
+    workers = BusyWorkers(None)
+    engine = SimpleNamespace(core=SimpleNamespace(get=lambda _: workers), fleet=Fleet())
+    assert rule.allows_switch(engine)
+    with workers.counting_one():
+        assert not rule.allows_switch(engine)
+        clock.sleep(build_switch.CHECK_WAIT_SECS)
+        assert rule.allows_switch(engine)
+        engine.fleet = LANDING
+        assert not rule.allows_switch(engine)
 
-    engine.fleet = Fleet(checks={"a": WorkCheck(state=CheckState.CHECKING)})
-    assert not can_restart()
-    clock.sleep(build_switch.CHECK_WAIT_SECS)
-    assert can_restart()
 
-    engine.fleet = Fleet(merges={"m": MergeQueueEntry("m", "a", "a", "topic", "main", state=MergeState.RUNNING)})
-    assert not can_restart()
+@pytest.mark.e2e
+@pytest.mark.usefixtures("comm_home")
+async def test_engine_does_not_wait_for_a_landing_that_waits_for_the_new_build(monkeypatch):
+    monkeypatch.setattr(about, "get_package_version", lambda: RUNNING.version)
+    core = EngineCore(get_current_comm_home(), os.environ, LANDING)
+    engine = SimpleNamespace(core=core, fleet=LANDING)
+    rule = build_switch.SwitchRule(core.home.clock)
+    allowed = []
+
+    async def show_progress(_):
+        allowed.append(rule.allows_switch(engine))
+        raise RefusedError("Cancelled")
+
+    launcher = WorkerLauncher(core, "sot_tui.engine.merges.worker")
+    with pytest.raises(RefusedError, match="has changed"):
+        await launcher.run(object, os.environ, {"task": "land"}, progress=show_progress)
+    await core.close()
+    assert allowed == [True]
