@@ -150,7 +150,7 @@ async def test_cancelled_start_keeps_the_workers_socket_open_until_the_worker_ha
     may_start = threading.Event()
     monkeypatch.setattr(subprocess, "Popen", start_slowly)
     pool = SingleThreadExecutor("test")  # the race needs a real thread
-    core = SimpleNamespace(home=SimpleNamespace(path="/"), pool=pool)
+    core = SimpleNamespace(home=SimpleNamespace(path="/"), pool=pool, get=lambda create: create(None))
     job = asyncio.create_task(worker_process.WorkerLauncher(core, "module").run(int, {}, {}))
     try:
         await eventually(lambda: descriptors)
