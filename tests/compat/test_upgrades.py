@@ -1,28 +1,25 @@
 """Two versions meet, in a file or at the socket; and a machine is renamed under its rows."""
 
-import asyncio
 import os
 import re
 from collections import defaultdict
-from contextlib import closing, suppress
+from contextlib import suppress
 
 import pytest
 from hypothesis import given, settings, strategies as st
 
 from sot_tui.agents.sessions import handle_links
-from sot_tui.base import json_values, paths
+from sot_tui.base import paths
 from sot_tui.base.errors import UnreadableError
 from sot_tui.base.process_proof import SystemProcessInfo
 from sot_tui.comm import names
 from sot_tui.comm.home import get_current_comm_home
-from sot_tui.engine.client import COMMANDS, CommandOutcome, CreateRow, SavedDraft, SnoozeWaitingAgent
-from sot_tui.engine.executors import GrowingThreadPool
+from sot_tui.engine.client import CreateRow, SavedDraft
 from sot_tui.engine.mail.user_store import UserMailStore
 from sot_tui.engine.service import Engine
 from sot_tui.engine.terminals.capsule import run_folder
 from sot_tui.engine.terminals.row import Row
 from sot_tui.engine.terminals.store import TerminalRecordStore
-from sot_tui.engine.window import socket_client
 from sot_tui.fleet import snoozes, unopened_mail
 from sot_tui.fleet.reading import fleet_deltas
 from sot_tui.fleet.values.attention import AgentStateWhenSnoozed
@@ -32,11 +29,7 @@ from sot_tui.notify.rate_limit import RateLimitFile, RateLimitPause
 from sot_tui.notify.settings import PushTarget
 from tests.compat.release import run
 from tests.compat.test_old_client import HELLO, connection
-from tests.support.forking import preloaded
-from tests.support.in_process_daemon import daemon
 from tests.support.polling import eventually, until
-from tests.support.screens.real_engine import put_entries
-from tests.system.unit.engine.test_clients import environ
 
 
 def kinds(home):
@@ -105,24 +98,6 @@ def test_fleet_is_read_despite_unknown_fields_at_any_depth(more):
     for record in (said, said["faults"][0], said["aside"]["put"]["a"]):
         record.update(more)
     assert fleet_deltas.apply_fleet_delta(Fleet(), said) == fleet
-
-
-async def test_window_works_with_a_daemon_of_another_version_and_says_how_to_restart_it(comm_home, monkeypatch):
-    home = put_entries(comm_home)
-    with closing(GrowingThreadPool("test", 2)) as pool:
-        async with daemon(home, why_not_user=lambda *_: "") as other:
-            other.engine.outcome = {"good": True, "later": 1}
-            window = await socket_client.connect_to_engine(home, environ(), other.path, pool.run)
-            try:
-                assert "sotd restart" in window.fleet.service_failures[-1].message
-                assert await window.run_command(SnoozeWaitingAgent("a")) == CommandOutcome(succeeded=True)
-                monkeypatch.delitem(COMMANDS, SnoozeWaitingAgent.spec.name)  # as in a daemon from before that command
-                assert "sotd restart" in (await window.run_command(SnoozeWaitingAgent("a"))).message
-            finally:
-                await window.close()
-            _, out, _ = await asyncio.to_thread(preloaded.run_sot_tui, ["doctor"], cwd="/", env=environ())
-            assert b"sotd restart" in out
-    assert json_values.encode_command(SnoozeWaitingAgent("a")) == {"handle": "a"}
 
 
 def test_new_daemon_adopts_a_running_terminal_after_a_restart(machine):

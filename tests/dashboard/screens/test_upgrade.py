@@ -81,3 +81,13 @@ async def test_sentence_begun_during_the_restart_is_ignored_to_its_end(monkeypat
         await returning
         await press(opened, "z")
         assert typed(opened, "web") == "z"
+
+
+async def test_dashboard_without_a_terminal_stays_and_asks_for_a_reload():
+    async def wait_for_new_build(can_close):
+        assert can_close()
+
+    async with open_scene(AGENTS) as opened:
+        assert await restart.close_for_new_build(opened.app, wait_for_new_build) is None
+        await opened.until(lambda: any("Reload this page" in toast.message for toast in opened.app._notifications))
+        assert opened.app.is_running
