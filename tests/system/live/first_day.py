@@ -36,7 +36,7 @@ _DEVELOPER_VARIABLE_PREFIXES = (
 
 
 def build_wheel(source):
-    subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=source, check=True)
+    subprocess.run([sys.executable, "-m", "hatchling", "build", "--clean", "-t", "wheel"], cwd=source, check=True)
     return next(source.glob("dist/*.whl"))
 
 

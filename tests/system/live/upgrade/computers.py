@@ -12,7 +12,8 @@ from pathlib import Path
 
 from packaging.requirements import Requirement
 
-from sot_tui.base import machine_name
+from sot_tui.base import crash_log, machine_name, paths
+from sot_tui.engine.command_types.events import EventTopic
 from tests.support.e2e.terminal import Terminal
 from tests.support.polling import DEADLINE_SECS, until
 from tests.support.programs import require_program
@@ -96,6 +97,13 @@ class Computer(OtherMachine):
 
     def read_engine_version(self):
         return self.ask("version.query").get("daemon", {}).get("app_version", "")
+
+    def list_logged_errors(self):
+        """Return the crashes, and the failures of the engine's services, which are retried and so easily missed."""
+        events = Path(paths.events_log_path(self.env)).read_text().splitlines()
+        failures = [line for line in events if line.split()[1] == EventTopic.DUTY.value]
+        crashes = Path(crash_log.crash_log_path(self.env))
+        return failures + (crashes.read_text().splitlines() if crashes.exists() else [])
 
     def read_stored_format(self):
         return json.loads(Path(machine_name.machine_name_file_path(self.env)).read_text())["format"]

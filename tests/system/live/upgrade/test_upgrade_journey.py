@@ -82,7 +82,6 @@ class Upgrade:
         laptop.run("spawn", laptop.add_project_for_codex("blog"), "--agent", "codex", "--name", "bob")
         for name in ("ann", "bob"):
             laptop.run("prompt", f"@{name}", f"make one, {name}")
-        for name in ("ann", "bob"):
             laptop.wait_for(name, state="blocked")
             assert "Queued" in laptop.run("prompt", f"@{name}", f"now the docs, {name}")
 
@@ -92,6 +91,8 @@ class Upgrade:
         self._plan("codex", "- Write the search page\n  - Write the paging page\n", "--on", "atlas")
         self.model.let_finish("cart")
         self._wait_until_passed(self.laptop, "cart")
+        self.laptop.run("show", f"shop/{task('cart')}")
+        self.laptop.run("accept", f"shop/{task('cart')}")
         self._wait_until_begun("tax", "coupons", "stock", "search")
         # Three tasks work now, so these two wait for their turn.
         self._plan("codex", "- Write the refunds page\n")
@@ -110,7 +111,7 @@ class Upgrade:
         assert self.model.begun.isdisjoint({"refunds", "prices"})
         self.model.let_finish("tax", "stock")
         for page in ("tax", "stock"):
-            laptop.wait_for(task(page), summary=REPORT)
+            laptop.wait_for(task(page), summary=REPORT, phase="checking")
         self._wait_until_read(task("tax"))
         self._wait_until_begun("refunds", "prices")
         self._send_mail(laptop, task("prices"))
@@ -127,7 +128,8 @@ class Upgrade:
             self.dashboard.wait_for_text(text)
         assert self.laptop.read_engine_version().startswith(about.RELEASE)
         assert self.laptop.read_stored_format() == FORMAT
-        self._wait_until_passed(self.laptop, "cart", "tax", "stock")
+        self.laptop.wait_for(task("cart"), phase="accepted")
+        self._wait_until_passed(self.laptop, "tax", "stock")
 
     def upgrade_server(self):
         mismatch = f"it runs sot-tui {LAST_RELEASE} and this machine runs {about.RELEASE}"
@@ -146,6 +148,13 @@ class Upgrade:
         self.dashboard.wait_for_text("Write the paging page")
         assert self.server.read_stored_format() == FORMAT
         assert self.server.read_sessions(*sessions) == sessions
+
+    def install_later_build(self):
+        """From this release on, the user has nothing to do after an upgrade."""
+        version = about.format_version(commit(self.source))
+        self.laptop.install(build_wheel(self.source))
+        self.dashboard.wait_for_text(f"Restarted with sot-tui {version}")
+        self.laptop.until(lambda: self.laptop.read_engine_version() == version)
 
     def answer_requests_and_send_draft(self):
         laptop = self.laptop
@@ -189,6 +198,8 @@ class Upgrade:
         assert {text: self.model.count(text) for text in texts} == dict.fromkeys(texts, 1)
         assert laptop.read_lines()["You"]["mail"]["unread"] == 1
         assert laptop.read_sessions("ann", "bob").items() <= self.sessions.items()
+        assert laptop.list_logged_errors() == []
+        assert self.server.list_logged_errors() == []
 
     def _plan(self, agent, tasks, *machine):
         path = self.laptop.write("TODO.md", tasks)
@@ -239,6 +250,7 @@ def test_night_lands_whole_after_laptop_and_server_are_upgraded_in_its_middle(up
     upgrade.go_on_under_old_dashboard()
     upgrade.reopen_dashboard()
     upgrade.upgrade_server()
+    upgrade.install_later_build()
     upgrade.answer_requests_and_send_draft()
     upgrade.finish_and_land_night()
     upgrade.check_that_nothing_is_lost_or_doubled()
