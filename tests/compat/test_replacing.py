@@ -107,6 +107,7 @@ def test_command_replaces_a_released_daemon_that_has_lost_its_files(machine, ins
 
     assert claude.start(COMMAND, "list").result()[0] == 0
     run("hook", "stop")
+    assert "is still running" in run("doctor").stdout
     assert engine().pid == str(machine.daemon.pid)
 
     listed = run("needs", "--json")
