@@ -21,7 +21,7 @@ _WAITING_FILE = "merge-waiting"
 
 
 def get_merge_state_folder(common: str) -> str:
-    """Return the folder in which sot-tui keeps a repository's merge lock, merge records and scratch repository.
+    """Return the folder in which sot-tui keeps a repository's merge lock and merge records.
 
     `common` is the git folder that the repository's worktrees share.
     """
