@@ -184,7 +184,7 @@ class AgentDefinition(NamedTuple):
     package: str = ""
     """The npm package name."""
     older_packages: Argv = ()
-    """The names under which earlier versions were published."""
+    """The names under which the agent was formerly published."""
     unattended_mode: str = ""
     """The one of `start_modes` that asks the user least. A plan offers it where the sandbox would not work."""
     bundled_bubblewrap: Argv = ()

@@ -139,7 +139,7 @@ def apply_osc_status_report(previous: StatusReport, text: str, now: float) -> St
 
 def status_report_from_json(data: Any) -> StatusReport:
     """Decode a report that another sot-tui process sent as a JSON list. Raises TypeError if it is malformed."""
-    # A newer release may send more fields, which are dropped.
+    # The capsule's protocol may grow, so further fields are dropped.
     report = StatusReport(*data[: len(StatusReport._fields)])
     parts: Any = report.parts
     return report._replace(parts=tuple(BackgroundTask(*part[: len(BackgroundTask._fields)]) for part in parts))

@@ -68,7 +68,7 @@ def terminal_status_from_json(data: Any) -> TerminalStatus:
 
     Raises TypeError or LookupError if the list is malformed.
     """
-    # A newer release may send more fields, which are dropped.
+    # The capsule's protocol may grow, so further fields are dropped.
     return TerminalStatus(report.status_report_from_json(data[0]), *data[1 : len(TerminalStatus._fields)])
 
 

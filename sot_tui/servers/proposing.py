@@ -101,7 +101,7 @@ def create_copy(server: Server, branch: ProjectBranch, folder: str) -> Link:
     try:
         server.push(branch.project, survey.folder, branch.commit)
     except RefusedError:
-        with suppress(RefusedError):  # the link is down, or the release is older. The next attempt uses that copy
+        with suppress(RefusedError):  # the link is down. The next attempt uses that copy
             server.run("discard_empty_copy", **identity)
         raise
     link = Link(branch.project, server.name, survey.folder, (branch.name,))

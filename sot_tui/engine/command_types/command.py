@@ -39,7 +39,7 @@ class CommandSpec(NamedTuple):
     """A command's wire name, access level, result type and refusal text."""
 
     name: str
-    """The name on the wire. It never changes after a release."""
+    """The name on the wire. It is documented, so it never changes."""
     access: AccessLevel
     result: Any
     if_refused: str

@@ -479,7 +479,7 @@ async def test_client_drops_the_connection_if_a_screen_cannot_be_read(comm_home:
     async with impostor(
         path,
         capsule_protocol.encode_line({"id": 1, "ok": True}),
-        capsule_protocol.encode_line({"id": 2, "ok": True, **said}),
+        capsule_protocol.encode_line({"id": 2, "ok": True, "has_focus": False, "person_s": None, **said}),
     ):
         lane = await CapsuleClient.open(path, 2)
         with pytest.raises(CapsuleUnreachable):
