@@ -45,7 +45,9 @@ class Upgrade:
         self.model = Model(self.apis)
         self.laptop = stack.enter_context(Computer(folder / "laptop", "laptop", libraries))
         self.server = stack.enter_context(Computer(folder / "atlas", "atlas", libraries))
-        self.messages = []
+        self.recipients = []
+        self.sessions = {}
+        """The laptop's agents that must outlive the upgrade, each with its process and its conversation."""
 
     def install_last_release(self):
         laptop = self.laptop
@@ -98,7 +100,7 @@ class Upgrade:
         self._plan("codex", "- Write the refunds page\n")
         self._plan("claude", "- Write the prices page\n")
         self._send_mail(self.laptop, "You", "ann", "bob", task("tax"), task("coupons"))
-        self.sessions = self.laptop.read_sessions("ann", "bob", task("coupons"))
+        self.sessions |= self.laptop.read_sessions("ann", "bob", task("coupons"))
 
     def upgrade_laptop(self):
         commit(self.source)
@@ -106,7 +108,7 @@ class Upgrade:
         assert "(q) and open it again" in self.laptop.run("list")
 
     def go_on_under_old_dashboard(self):
-        """Its engine now starts hooks, checks and terminal hosts from the new files."""
+        """Hooks, checks and terminal hosts now start from the new files. The checks wait for the next engine."""
         laptop = self.laptop
         assert self.model.begun.isdisjoint({"refunds", "prices"})
         self.model.let_finish("tax", "stock")
@@ -150,15 +152,19 @@ class Upgrade:
         assert self.server.read_sessions(*sessions) == sessions
 
     def install_later_build(self):
-        """From this release on, the user has nothing to do after an upgrade."""
+        """Unlike the last release's dashboard, this one need not be reopened."""
         version = about.format_version(commit(self.source))
         self.laptop.install(build_wheel(self.source))
         self.dashboard.wait_for_text(f"Restarted with sot-tui {version}")
         self.laptop.until(lambda: self.laptop.read_engine_version() == version)
+        # The top bar counts this message only once the dashboard has found the new engine.
+        self._send_mail(self.laptop, "You")
+        self.dashboard.wait_for_text("2 messages")
 
     def answer_requests_and_send_draft(self):
         laptop = self.laptop
         assert laptop.read_sessions(*self.sessions) == self.sessions
+        laptop.until(lambda: {need["door"] for need in laptop.ask("tui.needs")["needs"]} >= {"hook", "server"})
         self.dashboard.answer("Allow Bash?", "1")
         (need,) = (need for need in laptop.needs() if need["name"] == "bob")
         laptop.run("answer", need["id"], "1")
@@ -187,16 +193,17 @@ class Upgrade:
         assert sorted(subjects) == sorted(["Start", *(f"Write the {page} page" for page in PAGES)])
         for page in PAGES:
             assert (laptop.project / f"{page}.txt").read_text() == f"{page}\n"
-        for computer, names in ((laptop, {"You", "ann", "bob"}), (self.server, {"You"})):
-            computer.until(lambda computer=computer, names=names: computer.read_lines().keys() == names)
+        laptop.until(lambda: laptop.read_lines().keys() == {"You", "ann", "bob"})
+        self.server.until(lambda: self.server.read_lines().keys() == {"You"})
 
         for name in ("ann", "bob"):
             laptop.wait_for(name, state="done", queue={"count": 0, "paused": None})
         texts = [DRAFT, "make one, ann", "make one, bob", "now the docs, ann", "now the docs, bob"]
         texts += [f'"Write the {page} page"' for page in PAGES]
-        texts += [message_for(name) for name in self.messages if name != "You"]
+        texts += [message_for(name) for name in self.recipients if name != "You"]
+        laptop.until(lambda: all(map(self.model.count, texts)))
         assert {text: self.model.count(text) for text in texts} == dict.fromkeys(texts, 1)
-        assert laptop.read_lines()["You"]["mail"]["unread"] == 1
+        assert laptop.read_lines()["You"]["mail"]["unread"] == 2
         assert laptop.read_sessions("ann", "bob").items() <= self.sessions.items()
         assert laptop.list_logged_errors() == []
         assert self.server.list_logged_errors() == []
@@ -210,7 +217,7 @@ class Upgrade:
         for name in names:
             message = {"from": "colleague", "to": computer.wait_for(name)["handle"], "text": message_for(name)}
             assert computer.ask("comm.file", **message) == {"ok": True}
-            self.messages.append(name)
+            self.recipients.append(name)
 
     def _wait_until_begun(self, *pages):
         self.laptop.until(lambda: self.model.begun >= set(pages))
@@ -220,7 +227,7 @@ class Upgrade:
 
     def _wait_until_passed(self, computer, *pages):
         for page in pages:
-            computer.wait_for(task(page), phase="to_review", phase_reason="it passed its check")
+            computer.wait_for(task(page), phase="to_review", phase_reason="it passed its check", summary=REPORT)
 
 
 def task(page):
@@ -235,7 +242,7 @@ def message_for(name):
 def upgrade(monkeypatch):
     """The computers lie outside /tmp, as real ones do: sot-tui trusts no program that an agent could replace."""
     folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/var/tmp"))
-    OtherMachines(folder)
+    OtherMachines(folder)  # writes the fake ssh, which reaches each computer in this folder
     monkeypatch.setenv("PATH", f"{folder}/bin", prepend=":")
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, folder, ignore_errors=True)
