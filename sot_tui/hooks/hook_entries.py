@@ -104,8 +104,14 @@ def with_hooks_removed(settings: Settings, *, only_notify: bool = False) -> Sett
 
 
 def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, notify: bool = False) -> list[HookSpec]:
-    """Return the entries that are absent from the settings or differ from what an install would write."""
-    present = _list_hook_handlers(settings)
+    """Return the entries that are absent from the settings or differ from what an install would write.
+
+    An entry that only fails to clear Python's variables still works, so it is not missing.
+    """
+    present = [
+        (event, matcher, {**handler, "command": _PREFIX + handler["command"].removeprefix(_PREFIX)})
+        for event, matcher, handler in _list_hook_handlers(settings)
+    ]
     return [
         entry
         for entry in dict.fromkeys(list_hook_entries_to_install(settings, agent, notify=notify))

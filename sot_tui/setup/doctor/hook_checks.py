@@ -46,7 +46,7 @@ class HookInstallStatus(NamedTuple):
     error: str = ""
     """Why the settings could not be read."""
     differs: bool = False
-    """Whether some of the missing entries are there in another form."""
+    """Whether `install` would change something although no entry is missing."""
 
 
 def check_hooks_and_plugins_of_agents(subject: DoctorCheckInputs) -> list[DoctorFinding]:
@@ -156,14 +156,13 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
     notify = notifier.read_push_target(home, os.environ) is not None
     try:
         current = hook_settings.read_settings(home, path).settings
-        missing = hook_entries.find_missing_hook_entries(
-            current, agent, hook_settings.get_shell_quoted_executable_path(os.environ), notify=notify
-        )
+        program = hook_settings.get_shell_quoted_executable_path(os.environ)
+        missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
         total = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
-        present = [entry for entry, _, _ in hook_entries.find_installed_entries(current, agent)]
+        differs = not missing and hook_entries.with_hooks_installed(current, agent, program, notify=notify) != current
     except SotError as error:
         return status._replace(error=error.message)
-    return status._replace(missing=len(missing), total=total, differs=any(entry in present for entry in missing))
+    return status._replace(missing=len(missing), total=total, differs=differs)
 
 
 def check_agent_start_options(

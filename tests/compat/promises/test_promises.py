@@ -34,7 +34,6 @@ RECORD = Path(__file__).with_name("last_release.json")  # of f219219
 IS_RECORDING = bool(os.environ.get("RECORD_PROMISES"))
 CHANGED_ON_PURPOSE = {
     ("flags", "hooks", "--sandbox"): "it installed rules that let Codex out of its sandbox",
-    ("reading", "hooks status --json", "exit 0"): "its stored hooks can run a project's Python until `setup` is run",
 }
 """The reason for each lost fact, by its part, subject and text."""
 
