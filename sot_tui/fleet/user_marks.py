@@ -35,10 +35,6 @@ class AgentAnnotations(NamedTuple):
     accepted: str = ""
     """The version of its work that the user has accepted, until an engine has stored that."""
 
-    @property
-    def accepted_version(self) -> str:
-        return self.accepted.removesuffix("+")  # earlier releases add it while a conflict is resolved
-
 
 class UserMarks(NamedTuple):
     """The names, notes and flags (marks) that the user has set on agents, by agent key."""

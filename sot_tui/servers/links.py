@@ -34,10 +34,8 @@ class Link(NamedTuple):
     """The copy's real path there."""
     branches: tuple[str, ...] = ()
     """Those that the user has sent. A server that names any other must neither get it nor land on it."""
-    has_offered_secrets: bool = False
-    """Set by release 0.7, which did not record which were declined."""
     declined_secrets: Secrets | None = None
-    """Those that the user chose not to send. They are not offered again unasked."""
+    """Those that the user chose not to send. They are not offered again unasked. None before the first offer."""
     commits: Mapping[str, str] = MappingProxyType({})
     """Where each branch was when it was last sent. Git forgets that once the branch is deleted."""
     ssh_target: str = ""

@@ -98,7 +98,7 @@ def find_lacking_secrets(home: CommHome, files: CopiedFiles, survey: Survey) -> 
 def were_declined(link: Link, lacking: Secrets) -> bool:
     declined = link.declined_secrets
     if declined is None:
-        return link.has_offered_secrets
+        return False
     is_phone_new = lacking.has_phone and not declined.has_phone
     return set(declined.files).issuperset(lacking.files) and not is_phone_new
 
@@ -161,9 +161,9 @@ def _remove_secrets_of_copy(server: Server, link: Link) -> _RemovalAnswer:
 
 def _describe_offered_secrets(home: CommHome, link: Link) -> str:
     """Name what may have been sent, or return "". Only the server has a record of what arrived."""
-    if link.declined_secrets is None and not link.has_offered_secrets:
+    declined = link.declined_secrets
+    if declined is None:
         return ""
-    declined = link.declined_secrets or Secrets()
     names: tuple[str, ...] = ()
     with suppress(SotError, OSError):
         names = tuple(name for name in list_copied_files(link.project).sendable if name not in declined.files)

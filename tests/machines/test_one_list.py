@@ -10,6 +10,7 @@ from sot_tui.comm.home import get_current_comm_home
 from sot_tui.screens.machines.connections import MachineConnections
 from sot_tui.screens.terminal_tab import build_terminal_tab_title_and_status
 from sot_tui.servers import links
+from sot_tui.servers.values import Secrets
 from sot_tui.wire.machines import stored
 from tests.support.screens.real_engine import joined_dashboard, put_entries
 
@@ -152,7 +153,7 @@ async def test_machine_is_added_and_removed_in_the_dashboard(comm_home, other_ma
 
 @pytest.mark.usefixtures("atlas")
 async def test_dashboard_names_the_secrets_that_it_cannot_take_back_before_it_removes_a_machine(comm_home):
-    links.save_link(os.environ, links.Link("/gone/shop", "atlas", "/srv/shop", has_offered_secrets=True))
+    links.save_link(os.environ, links.Link("/gone/shop", "atlas", "/srv/shop", declined_secrets=Secrets()))
     async with dashboard(comm_home) as opened:
         await opened.pilot.press("at")
         await opened.until(lambda: "connected" in opened.screen_text(), "the dialog")

@@ -75,7 +75,7 @@ class GitStatus(NamedTuple):
     earlier_files: int = 0
     """How many changed files are not counted, because they are as they were before the agent started."""
     work: str = ""
-    """What earlier releases identify accepted work by: `contents`, or the commit if nothing is uncommitted."""
+    """Like `contents`, but of the commit if nothing is uncommitted. A script may pass it to `accept_task`."""
     contents: str = ""
     """A hash of the working files alone. Unlike `version`, it stays when they are committed or their base lands."""
     has_files_to_commit: bool = False
@@ -99,7 +99,7 @@ class GitStatus(NamedTuple):
         return next((conflict.paths for conflict in self.conflicts if conflict.is_base), ())
 
     def has_work_version(self, version: str) -> bool:
-        """Return whether these are the files that this release, or an earlier one, calls `version`."""
+        """Return whether these are the files that `version` names, by either of their hashes."""
         return bool(version) and version in {self.work_version, self.work}
 
 

@@ -11,27 +11,24 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sot_tui.base.errors import RefusedError, SotError, describe_error
-from sot_tui.base.git.decisions import DecidedWork, Decision
 from sot_tui.base.git.status import GitStatus
 from sot_tui.engine.comm.home_scan import MessageFolderScanner
 from sot_tui.engine.features import add_service
 from sot_tui.engine.git.status import GitStatusService
 from sot_tui.engine.lifecycle.followers import FollowerTracker
 from sot_tui.engine.lifecycle.store import DecisionStore
-from sot_tui.engine.planned.store import TaskStore
 from sot_tui.engine.terminals.services import TerminalServices
 from sot_tui.engine.turns.turn_numbers import TurnCounter
-from sot_tui.fleet import labels
 from sot_tui.fleet.checks.current import has_local_work
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.turns.last_turn import get_turn, mark_present
-from sot_tui.fleet.user_marks import UserPreferencesFile
 from sot_tui.work import changes
 from sot_tui.work.decisions import recording
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
+    from sot_tui.base.git.decisions import DecidedWork, Decision
     from sot_tui.base.git.turn_mark import TurnMark
     from sot_tui.engine.core import EngineCore
     from sot_tui.fleet.agent_view import AgentView
@@ -113,7 +110,6 @@ class VersionTracker:
         await core.get(TurnCounter).load()
         await core.get(MessageFolderScanner).first_scan_done.wait()
         await core.get(TerminalServices).checked.wait()
-        await self._import_marks()
         with core.listening(self._note_change):
             while True:
                 self._changed.clear()
@@ -132,25 +128,6 @@ class VersionTracker:
         if self._core.fleet.decisions:
             self._changed.set()
 
-    async def _import_marks(self) -> None:
-        """Take over the acceptances that dashboards of earlier releases have stored in `marks.json`."""
-        core = self._core
-        with suppress(SotError):  # the scheduler reports a damaged file
-            async with core.get(TaskStore):  # loading it gives the agents of planned tasks their ids
-                pass
-        marks = await core.pool.run(UserPreferencesFile(core.home, core.environ).read)
-        async with self._store:
-            imported = {}
-            for agent in get_roster(core.fleet) if marks.by_key else ():
-                accepted = labels.get_user_marks(core.fleet, agent, marks).accepted_version
-                if accepted and agent.decision is None and has_local_work(agent):
-                    git = await read_status(core, agent.work_folder)
-                    if git.has_work_version(accepted):
-                        imported[agent.task_id] = Decision(
-                            accepted_version=git.work_version, decided_at=self._clock.now()
-                        )
-            await self._store.save(imported)
-
     async def _update(self, agent: AgentView) -> None:
         """Read a task's version if it may have changed, and save it unless the user has decided anew meanwhile."""
         core = self._core
@@ -165,10 +142,9 @@ class VersionTracker:
         # A turn that has begun meanwhile may have changed the files while they were read.
         agent = get_roster(core.fleet).refresh(agent)
         now = self._clock.now()
-        current = self._add_missing_mark(before, agent)
-        after: Decision | None = current
+        after: Decision | None = before
         if snapshot and get_turn(agent, now).mark.stamp == turn.mark.stamp:
-            read = current._replace(read_at=max(began, present.stamp), read_turn=present)
+            read = before._replace(read_at=max(began, present.stamp), read_turn=present)
             after = await self._apply_snapshot(read, snapshot, turn.mark)
         async with self._store:
             if after != before and core.fleet.decisions.get(agent.task_id) == before:
@@ -183,7 +159,7 @@ class VersionTracker:
             return decision if decision.rejected_version else decision._replace(version="")
         decision = decision._replace(version=snapshot.require_version())
         if decision.version in {decision.accepted_version, decision.rejected_version}:
-            # An undo makes a new worktree, and earlier releases stored no description.
+            # An undo makes a new worktree.
             with suppress(RefusedError):  # the stored one stays
                 decision = decision._replace(work=await self._describe_again(decision, snapshot))
             return decision
@@ -193,17 +169,6 @@ class VersionTracker:
             return None
         is_used_up = await self._core.pool.run(recording.is_acceptance_used_up, self._core.environ, decision, snapshot)
         return None if is_used_up else decision
-
-    def _add_missing_mark(self, decision: Decision, agent: AgentView) -> Decision:
-        """Tie a decision of an earlier release to the present turn, if its time shows that none has come since."""
-        fleet = self._core.fleet
-        if decision.turn is not None or agent.id not in fleet.turns:
-            return decision
-        now = self._clock.now()
-        workers = [other for other in self._list_decided_agents() if other.task_id == agent.task_id]
-        marks = [get_turn(other, now).mark for other in workers]
-        marks += [other.check.turn_mark for other in workers if other.check]
-        return decision._replace(turn=mark_present(fleet, agent, now)) if all(map(decision.covers, marks)) else decision
 
     async def _describe_again(self, decision: Decision, snapshot: changes.GitSnapshot) -> DecidedWork:
         work = await describe_work(self._core, snapshot, is_rejected=bool(decision.rejected_version))

@@ -146,7 +146,7 @@ async def _hand_over_mark(state: MachineState, line: AgentListEntry) -> None:
     version.
     """
     machine = state.dashboard.get_machine(line)
-    outcome = await machine.client.run_command(AcceptTask(line.agent.id, line.mark.accepted_version))
+    outcome = await machine.client.run_command(AcceptTask(line.agent.id, line.mark.accepted))
     if not outcome.succeeded:
         if machine.outage:
             return
