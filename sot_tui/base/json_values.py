@@ -1,7 +1,7 @@
 """Converts typed values to and from JSON, for the socket (docs/reference/socket.md), workers and stored files.
 
 A record is encoded by its field names, and an enum member by its name in lower case. Class names are never sent.
-What a release has sent or stored must not change, so `@json_keys` and `@none_as_zero` keep that form for a field whose
+A documented or stored form must not change, so `@json_keys` and `@none_as_zero` keep that form for a field whose
 Python name or type is a better one.
 
 Decoding follows the field types strictly: an unknown key, a missing field or a wrong type is an error, so a command is
