@@ -22,6 +22,12 @@ from tests.system.live import agent_setup
 
 PATIENCE_SECS = 3 * DEADLINE_SECS
 """One step may have to wait for several real agents to start."""
+_UV_SETTINGS = """\
+offline = true
+no-index = true
+find-links = ["{libraries}"]
+cache-dir = "{libraries}/cache"
+"""
 
 
 def pack_libraries(folder, package="sot-tui", extras=()):
@@ -54,7 +60,7 @@ class Computer(OtherMachine):
         self.set_login(PATH=":".join([str(self.commands), *folders]), SHELL="/bin/bash", GIT_CONFIG_NOSYSTEM="1")
         self.write(".profile", f"PATH={shlex.quote(self.env['PATH'])}\n")
         self.write(".gitconfig", "[user]\nname = Test\nemail = test@example.org\n")
-        self.write("../config/uv/uv.toml", f'offline = true\nno-index = true\nfind-links = ["{libraries}"]\n')
+        self.write("../config/uv/uv.toml", _UV_SETTINGS.format(libraries=libraries))
 
     def write(self, name, text):
         path = self.home / name

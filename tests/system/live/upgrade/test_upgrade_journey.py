@@ -34,11 +34,11 @@ PAGES = ("cart", "tax", "coupons", "stock", "refunds", "prices", "help", "search
 class Upgrade:
     """The chapters of the journey, in their order. Ann is a Claude Code and Bob a Codex. Each task writes one page."""
 
-    def __init__(self, folder, stack):
-        self.folder = folder
+    def __init__(self, folder, builds, stack):
+        self.builds = builds
         self.stack = stack
-        self.source = clone(folder / "source")
-        libraries = folder / "libraries"
+        self.source = clone(builds / "source")
+        libraries = builds / "libraries"
         libraries.mkdir()
         pack_libraries(libraries)
         self.apis = {agent: stack.enter_context(FakeModelApi()) for agent in ("claude", "codex")}
@@ -51,7 +51,7 @@ class Upgrade:
 
     def install_last_release(self):
         laptop = self.laptop
-        wheel = build_wheel(archive(LAST_RELEASE_COMMIT, self.folder / "release"))
+        wheel = build_wheel(archive(LAST_RELEASE_COMMIT, self.builds / "release"))
         laptop.install(wheel)
         self.server.install(wheel)
         laptop.project.mkdir()
@@ -239,14 +239,14 @@ def message_for(name):
 
 
 @pytest.fixture
-def upgrade(monkeypatch):
+def upgrade(tmp_path, monkeypatch):
     """The computers lie outside /tmp, as real ones do: sot-tui trusts no program that an agent could replace."""
     folder = Path(tempfile.mkdtemp(prefix="sot-", dir="/var/tmp"))
     OtherMachines(folder)  # writes the fake ssh, which reaches each computer in this folder
     monkeypatch.setenv("PATH", f"{folder}/bin", prepend=":")
     with ExitStack() as stack:
         stack.callback(shutil.rmtree, folder, ignore_errors=True)
-        yield Upgrade(folder, stack)
+        yield Upgrade(folder, tmp_path, stack)
 
 
 def test_night_lands_whole_after_laptop_and_server_are_upgraded_in_its_middle(upgrade):
