@@ -50,7 +50,8 @@ Hooks report an agent's state and tell it about new messages; two skills teach i
 ~/.claude (or $CLAUDE_CONFIG_DIR), each account in ~/.claude-auth, ~/.codex (or $CODEX_HOME), ~/.gemini and ~/.copilot.
 A settings file is backed up as *.bak before it is changed. Codex runs new hooks only after you trust them with /hooks.
 
-status exits with 1 if something is missing or switched off. diff exits with 1 if install would change something.
+status exits with 1 if something is missing, outdated or switched off.
+diff exits with 1 if install would change something.
 """
 
 _STATUS_LINE_NOTE = "  its status line reports usage, and still runs your own if you have one"
@@ -241,12 +242,13 @@ def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage:
     current = hook_settings.read_settings(home, path).settings
     missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
     count = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
-    print_result(
-        f"{target.agent_and_account_title}: {count - len(missing)} of {pluralize(count, 'hook')} installed in {path}"
-    )
+    present = [entry for entry, _, _ in hook_entries.find_installed_entries(current, agent)]
+    installed = count - sum(entry not in present for entry in missing)
+    print_result(f"{target.agent_and_account_title}: {installed} of {pluralize(count, 'hook')} installed in {path}")
     for entry in missing:
+        problem = "outdated" if entry in present else "missing"
         matcher = f" ({entry.matcher})" if entry.matcher else ""
-        print_result(f"  missing: {entry.event}{matcher}: {_format_hook_subcommand(entry)}")
+        print_result(f"  {problem}: {entry.event}{matcher}: {_format_hook_subcommand(entry)}")
     absent = usage and _lacks_status_line(target, current)
     if absent or status_line.is_status_line_installed(current):
         print_result("  missing: the status line that reports usage" if absent else _STATUS_LINE_NOTE)

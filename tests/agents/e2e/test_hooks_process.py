@@ -431,7 +431,10 @@ def test_notifier_hooks_are_installed_on_request_or_for_a_topic_and_stay_until_r
     bare = agents.run("hooks", "install")[1]
     assert (b"Claude Code: 13 hooks installed" in bare, b"notifications" in bare) == (True, False)
     six = settings.read_bytes()
-    assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
+    status = agents.run("hooks", "status", "--notify")[1]
+    assert b"Claude Code: 13 of 15 hooks installed" in status
+    assert status.count(b"  missing: ") == 2
+    assert b"  outdated: Stop" in status
     code, out, err = agents.run("hooks", "install", "--notify")
     assert (code, err) == (0, b"")
     assert f"Claude Code: 15 hooks installed in {settings}".encode() in out
