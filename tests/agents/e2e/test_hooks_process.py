@@ -423,6 +423,18 @@ def test_install_and_uninstall_restore_the_settings_byte_for_byte(agents: CliSan
     assert list(home.rglob("SKILL.md")) == []
 
 
+def test_status_calls_a_hook_in_another_form_outdated(agents: CliSandbox) -> None:
+    hooks = Path(agents.env["HOME"]) / ".codex" / "hooks.json"
+    agents.run("hooks", "install", "--agent", "codex")
+    installed = json.loads(hooks.read_text())
+    installed["hooks"]["Stop"][0]["hooks"][0]["timeout"] = 1
+    hooks.write_text(json.dumps(installed))
+    code, out, _ = agents.run("hooks", "status", "--agent", "codex")
+    assert code == 1
+    assert b"Codex: 5 of 5 hooks installed" in out
+    assert b"  outdated: Stop" in out
+
+
 def test_notifier_hooks_are_installed_on_request_or_for_a_topic_and_stay_until_removed(
     agents: CliSandbox,
 ) -> None:
@@ -431,10 +443,7 @@ def test_notifier_hooks_are_installed_on_request_or_for_a_topic_and_stay_until_r
     bare = agents.run("hooks", "install")[1]
     assert (b"Claude Code: 13 hooks installed" in bare, b"notifications" in bare) == (True, False)
     six = settings.read_bytes()
-    status = agents.run("hooks", "status", "--notify")[1]
-    assert b"Claude Code: 13 of 15 hooks installed" in status
-    assert status.count(b"  missing: ") == 2
-    assert b"  outdated: Stop" in status
+    assert agents.run("hooks", "status", "--notify")[1].count(b"  missing: ") == 3
     code, out, err = agents.run("hooks", "install", "--notify")
     assert (code, err) == (0, b"")
     assert f"Claude Code: 15 hooks installed in {settings}".encode() in out
