@@ -134,10 +134,12 @@ def find_installed_entries(settings: Settings, agent: str) -> list[tuple[HookSpe
         # An entry that the user wrote may have no `test -x` guard in front.
         _, _, unguarded = handler["command"].rpartition(_GUARD_SEPARATOR)
         program, _, arguments = unguarded.rpartition(f" {HOOK} ")
+        # `stop` does the job of `stop-gently`. With both, the agent would be told of each message twice.
+        words = re.sub(r"^stop(?= |$)", "stop-gently", arguments.removesuffix(_NOTIFY_SUFFIX))
         matches.extend(
             (entry, program, handler["command"])
             for entry in WITH_HOOKS[agent].hooks
-            if program and entry.event == event and arguments.removesuffix(_NOTIFY_SUFFIX) == entry.words
+            if program and entry.event == event and words == entry.words
         )
     return matches
 

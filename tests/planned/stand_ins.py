@@ -47,7 +47,7 @@ def make_fleet(state=DONE, *, report=(), row=(), session=(), check=(), queue=Non
     """Return a fleet with one agent, whose turn has passed its check. The parts take changes, or None to be absent."""
     status = StatusReport(state, "", REPORT, FINISHED)._replace(**dict(report))
     terminal = RowSnapshot(ROW, ROW, ROW, FOLDER, "claude", "ready", report=status, is_agent=True, started_at=STARTED)
-    terminal = terminal._replace(**{"task_first_line": "tax"} | dict(row))
+    terminal = terminal._replace(**{"task_first_line": "tax", "is_woken": True} | dict(row))
     talk = Session("claude", "s1", terminal.root, row=ROW, transcript="/logs/s1", title="Round tax", answer="Done.")
     talk = talk._replace(turn_started=STARTED, finished=FINISHED)
     return Fleet(

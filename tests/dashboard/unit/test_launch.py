@@ -50,7 +50,7 @@ async def test_launch_exits_on_signals_closes_the_engine_and_reports_what_went_w
     monkeypatch.setattr(SotApp, "run_async", run)
     monkeypatch.setattr(asyncio.get_running_loop(), "add_signal_handler", add_signal_handler)
     with pytest.raises(KeyError, match="damaged marks"):
-        await launch._run_dashboard(readonly=True, on="")
+        await launch._run_dashboard(None, readonly=True, on="")
     assert (set(handlers), capsys.readouterr().err) == (
         {signal.SIGTERM, signal.SIGHUP, signal.SIGINT},
         "sot-tui: a␛[2Jb\n",
