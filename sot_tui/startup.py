@@ -14,7 +14,7 @@ from contextlib import suppress
 from sot_tui.base import about, paths, start_lock
 from sot_tui.base.errors import SotError
 from sot_tui.base.light_typing import TYPE_CHECKING
-from sot_tui.migrations.home.notes import take_notes
+from sot_tui.migrations.home.notes import take_note
 from sot_tui.migrations.home.start import migrate_for_command
 from sot_tui.verbs.shared.console import print_stderr
 
@@ -36,9 +36,9 @@ def prepare_for_dashboard(*, is_run_by_agent: bool) -> None:
 
 def _migrate_home(verb: str, *, is_run_by_agent: bool) -> None:
     migrate_for_command(os.environ, verb)
-    if os.isatty(2) and not (is_run_by_agent or _is_in_our_terminal()):
-        for note in take_notes(os.environ):
-            print_stderr(f"sot-tui: {note}")
+    is_read_by_user = os.isatty(2) and not (is_run_by_agent or _is_in_our_terminal())
+    if is_read_by_user and (note := take_note(os.environ)):
+        print_stderr(f"sot-tui: {note}")
 
 
 def _is_in_our_terminal() -> bool:

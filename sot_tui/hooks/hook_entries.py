@@ -119,6 +119,13 @@ def find_missing_hook_entries(settings: Settings, agent: str, program: str, *, n
     ]
 
 
+def are_hooks_outdated(settings: Settings, agent: str, program: str, *, notify: bool = False) -> bool:
+    """Return whether no hook is missing, but an install would still change the entries."""
+    if find_missing_hook_entries(settings, agent, program, notify=notify):
+        return False
+    return with_hooks_installed(settings, agent, program, notify=notify) != settings
+
+
 def build_settings_from_hook_entries(entries: Iterable[HookSpec], agent: str, program: str) -> Settings:
     """Build an agent's settings that contain only the given hooks, written as an install would write them."""
     return _with_hook_entries_installed({}, entries, agent, program)

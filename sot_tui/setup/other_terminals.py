@@ -119,16 +119,22 @@ def plan_setup(
     )
 
 
-def is_plugin_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
-    """Return whether any account's installed plugin is incomplete or from another version."""
+def is_setup_outdated(home: CommHome, environ: Mapping[str, str]) -> bool:
+    """Return whether any account's installed hooks or plugin are from another version, or the plugin is incomplete."""
     with suppress(SotError):
-        return any(
-            skills.check_skill_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}
-            for target in install_targets.list_existing_targets(environ)
-            for name, path in target.get_extra_files_to_install().items()
-            if name in plugin.INSTALLED_FILES
-        )
+        return any(_is_account_outdated(home, target) for target in install_targets.list_existing_targets(environ))
     return False
+
+
+def _is_account_outdated(home: CommHome, target: InstallTarget) -> bool:
+    for name, path in target.get_extra_files_to_install().items():
+        if name not in plugin.INSTALLED_FILES:
+            continue
+        if skills.check_skill_file_state(home, path, name) in {SkillFileState.MISSING, SkillFileState.OTHER}:
+            return True
+    current = settings.read_settings(home, target.hook_settings_path).settings
+    executable = settings.get_shell_quoted_executable_path(target.environ)
+    return hook_entries.are_hooks_outdated(current, target.definition.key, executable)
 
 
 def apply_setup_plan(home: CommHome, environ: Mapping[str, str], planned: AgentSetupPlan) -> SetupResult:

@@ -258,7 +258,7 @@ def _print_status(home: CommHome, target: InstallTarget, notify: bool, *, usage:
         absent = absent or state in {SkillFileState.MISSING, SkillFileState.OTHER}
     if _warn_if_hooks_disabled(home, target) or missing or absent:
         return ExitCode.FAILED
-    if hook_entries.with_hooks_installed(current, agent, program, notify=notify) != current:
+    if hook_entries.are_hooks_outdated(current, agent, program, notify=notify):
         print_result("  it has hooks from another sot-tui version or path; sot-tui hooks install replaces them")
         return ExitCode.FAILED
     return ExitCode.OK

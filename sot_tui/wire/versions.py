@@ -22,6 +22,10 @@ def is_left_behind(engine: daemon_lock.DaemonLockHolder) -> bool:
     return engine.build.is_older_than(about.get_running_build())
 
 
+def format_reopen_advice(engine: daemon_lock.DaemonLockHolder) -> str:
+    return f"close the dashboard with pid {engine.pid} (q) and open it again"
+
+
 def format_upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     """Return instructions for restarting whichever is out of date: the engine or this process."""
     engine = daemon_lock.read_last_lock_holder(home, environ)
@@ -30,7 +34,7 @@ def format_upgrade_advice(home: CommHome, environ: Mapping[str, str]) -> str:
     if about.get_running_build().is_older_than(engine.build) and not was_downgraded:
         return REOPEN
     if engine.process_kind == "dashboard":
-        return f"close the dashboard with pid {engine.pid} (q) and open it again"
+        return format_reopen_advice(engine)
     if engine.process_kind == "daemon" and not engine.version:  # `sotd` cannot confirm its pid, and will not stop it
         return f"run `kill {engine.pid}` and then `{RESTART}` (agents keep running)"
     return f"run `{RESTART}` (agents keep running)"

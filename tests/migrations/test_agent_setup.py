@@ -12,7 +12,9 @@ import pytest
 
 from sot_tui.base import paths
 from sot_tui.base.program import CLEAR_PYTHON_VARIABLES
+from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import hook_entries
+from sot_tui.setup import other_terminals
 from tests.support.e2e.cli_sandbox import COMMAND, CliSandbox
 
 pytestmark = pytest.mark.guard
@@ -93,7 +95,8 @@ def test_hooks_are_left_to_the_user_if_an_agent_would_ask_for_trust_or_run_them_
     with (terminal / "supervisor.lock").open("w") as lock:
         if agent == "claude":
             fcntl.flock(lock, fcntl.LOCK_EX)
-        assert b"run `sot-tui setup`" in pexpect.run(shlex.join((COMMAND, "list")), env=box.env)
+        box.run("list")
     assert path.read_text() == released
+    assert other_terminals.is_setup_outdated(get_current_comm_home(), box.env)
     assert box.run("hooks", "diff")[0] == 1
     assert b"differ from what sot-tui installs" in b" ".join(box.run("doctor")[1].split())

@@ -104,8 +104,9 @@ class PromptScene:
     def show(self, state=IDLE, says="", *, age=60, kind="", parts=(), session=None, **fields):
         """Have the agent report a state, which began `age` seconds ago. `fields` are those of its `RowSnapshot`."""
         report = StatusReport(state, says, REPORT, self.clock.now() - age, kind, parts=parts)
-        row = RowSnapshot("api", "api", "api", "/", "claude", "ready", report=report, is_agent=True, is_woken=True)
-        self.core.update_fleet(rows={"api": row._replace(**fields)}, sessions={API: session} if session else {})
+        row = RowSnapshot("api", "api", "api", "/", "claude", "ready", report=report, is_agent=True)
+        row = row._replace(**{"is_woken": fields.get("agent", "claude") == "claude"} | fields)
+        self.core.update_fleet(rows={"api": row}, sessions={API: session} if session else {})
 
     def show_limit(self, resets_in, *, age=60, continues_at_reset=False, **fields):
         usage = SessionUsage(refused_until=self.clock.now() + resets_in, continues_at_reset=continues_at_reset)

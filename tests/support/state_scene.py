@@ -34,8 +34,8 @@ def stamp(offset=0.0):
 def make_row(state="idle", name="r", summary="", since=-100.0, **fields):
     """Return a terminal in /work/NAME whose Claude Code has reported `state`."""
     report = StatusReport(state, summary, REPORT if state else "", NOW + since)
-    row = RowSnapshot(name, name, name, f"/work/{name}", "claude", "ready", report=report, is_agent=True, is_woken=True)
-    return row._replace(**fields)
+    row = RowSnapshot(name, name, name, f"/work/{name}", "claude", "ready", report=report, is_agent=True)
+    return row._replace(**{"is_woken": fields.get("agent", "claude") == "claude"} | fields)
 
 
 def make_entry(handle="h", **fields):

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sot_tui.fleet.values.fleet import Fleet
 
 _TEXT_COMMANDS = (SaveDraft, DeleteDraft, SaveReviewComment)
-_RESTARTS = "this dashboard is out of date, and restarts when you pause on the main screen"
+_RESTARTS = "this dashboard is out of date, and restarts when you pause in the list"
 _NEEDS_RELOAD = "this page is out of date, so reload it"
 _REFUSAL = "sot-tui was being upgraded"
 """A draft keeps this as its error, so it must still be true after the restart."""

@@ -19,7 +19,7 @@ from sot_tui.base.race_points import notify_test_of_race_point
 from sot_tui.comm.home import get_current_comm_home
 from sot_tui.hooks import hook_entries, install_targets, settings, skills
 from sot_tui.migrations.files import WRITE_POINT, write_durably
-from sot_tui.migrations.home.notes import save_notes
+from sot_tui.migrations.home.notes import save_note
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,21 +44,15 @@ def convert_agent_setup(files: BackedUpFiles, environ: Mapping[str, str]) -> Non
     warned_marker = f"{paths.tui_state_folder(environ)}/warned-of-rules"
     for path in _list_rule_files(environ):
         _remove_unedited_rules(files, environ, path)
-    notes = []
     if (kept := _list_rule_files(environ)) and not os.path.exists(warned_marker):
-        notes.append(
+        note = (
             f"kept {' and '.join(kept)}, which you may have edited. What it allows, Codex runs outside its sandbox "
             "without asking, so `sot-tui send` could pass on any of your files. Agents that you start here do not "
             "need it."
         )
+        save_note(files, environ, note)
     for target in _list_targets_with_old_hooks(environ):
-        if _update_hooks(files, target):
-            continue
-        notes.append(
-            f"the hooks in {target.hook_settings_path} can run a project's code through PYTHONPATH. To update "
-            f"them, run `sot-tui setup`. {' '.join(install_targets.list_steps_after_install(target))}"
-        )
-    save_notes(files, environ, notes)
+        _update_hooks(files, target)
     files.remove(warned_marker)
 
 
@@ -88,26 +82,23 @@ def _list_targets_with_old_hooks(environ: Mapping[str, str]) -> list[InstallTarg
     return targets
 
 
-def _update_hooks(files: BackedUpFiles, target: InstallTarget) -> bool:
-    """Rewrite an account's entries, and return False if that has to be left to the user."""
+def _update_hooks(files: BackedUpFiles, target: InstallTarget) -> None:
+    """Rewrite an account's entries if that disturbs nothing. Otherwise the dashboard and `doctor` offer `setup`."""
     agent = target.definition.key
     if agent == "codex":  # it would stop at its next start to ask for trust, perhaps in the middle of a night
-        return False
+        return
     # One that we have started has a copy of each entry on its command line, and would run both once they differ.
     if agent == "claude" and _is_any_terminal_running(files, target.environ):
-        return False
+        return
     path = target.hook_settings_path
     if not paths.is_inside(path, paths.home_folder(target.environ)):  # a backup has no place for it
-        return False
+        return
     files.prepare_change(path)
-    try:
+    with suppress(SotError, OSError):  # such as a link into a read-only store
         current = settings.read_settings(get_current_comm_home(), path)
         data = settings.serialize_settings(_with_updated_hooks(current.settings, target.environ), current.data)
         real_path = files.disk.real_path(path)
         write_durably(files.disk, real_path, data, stat.S_IMODE(files.disk.stat(real_path).st_mode))
-    except SotError, OSError:  # such as a link into a read-only store
-        return False
-    return True
 
 
 def _is_any_terminal_running(files: BackedUpFiles, environ: Mapping[str, str]) -> bool:

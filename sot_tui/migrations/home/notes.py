@@ -10,26 +10,26 @@ from sot_tui.base.disk import Disk
 from sot_tui.base.light_typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Mapping
 
     from sot_tui.migrations.files import BackedUpFiles
 
 
-def get_notes_path(environ: Mapping[str, str]) -> str:
+def _get_note_path(environ: Mapping[str, str]) -> str:
     return f"{paths.tui_state_folder(environ)}/migration-notes"
 
 
-def save_notes(files: BackedUpFiles, environ: Mapping[str, str], notes: Sequence[str]) -> None:
-    path = get_notes_path(environ)
-    data = os.fsencode("\n".join(notes))
-    if notes and files.read(path) != data:
+def save_note(files: BackedUpFiles, environ: Mapping[str, str], note: str) -> None:
+    path = _get_note_path(environ)
+    data = os.fsencode(note)
+    if files.read(path) != data:
         files.write(path, data)
 
 
-def take_notes(environ: Mapping[str, str]) -> list[str]:
-    """Return the notes, and forget them."""
+def take_note(environ: Mapping[str, str]) -> str | None:
+    """Return the note, and forget it."""
     with suppress(OSError):
-        notes = os.fsdecode(Disk().read(get_notes_path(environ))).splitlines()
-        os.unlink(get_notes_path(environ))
-        return notes
-    return []
+        note = os.fsdecode(Disk().read(_get_note_path(environ)))
+        os.unlink(_get_note_path(environ))
+        return note
+    return None

@@ -35,19 +35,19 @@ _OFFERS = {
     "pushes": ("set_up_phone", "sets up", "your phone"),
 }
 """Keep these short: together they must fit on one 50-column line."""
-_UPDATE_OFFER = ("set_up_terminals", "updates", "the Claude Code plugin")
+_UPDATE_OFFER = ("set_up_terminals", "updates", "your agents' hooks")
 
 
 async def offer_missing_setup(machine_state: MachineState, home: CommHome) -> None:
     """Show a one-time hint about setting up hooks or push notifications, if either is missing.
 
-    No hint is shown while another message is on screen. If the plugin is outdated, a hint to update it is shown at
-    every start instead, because an old plugin may fail to deliver prompts.
+    No hint is shown while another message is on screen. If the hooks or the plugin are outdated, a hint to update them
+    is shown at every start instead, because old ones may be unsafe, or fail to deliver prompts.
     """
     dashboard = machine_state.dashboard
     new = [name for name in _OFFERS if not dashboard.marks.get_saved_preference(name)]
     missing = await to_thread(lambda: [name for name in new if _is_setup_step_missing(home, name)])
-    is_outdated = await to_thread(other_terminals.is_plugin_outdated, home, os.environ)
+    is_outdated = await to_thread(other_terminals.is_setup_outdated, home, os.environ)
     if is_outdated and not (dashboard.last_outcome or machine_state.fleet.service_failures):
         dashboard.setup_hints = {"hooks": _UPDATE_OFFER}
         machine_state.update_agent_marks(SCREEN, hooks="offered")

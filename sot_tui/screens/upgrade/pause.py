@@ -5,27 +5,35 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sot_tui.screens.base_screen import BaseScreen
-from sot_tui.screens.upgrade.place import can_restore_screen
+from sot_tui.screens.upgrade.place import can_restore_screen, record_place
 
 if TYPE_CHECKING:
     from sot_tui.screens.app import SotApp
 
 PAUSE_SECS = 5.0
-"""How long there must be no input on a screen that comes back after the restart."""
+"""How long there must be no input in the list or the grid."""
+WRITING_PAUSE_SECS = 60.0
+"""The same in a terminal or the prompt box. A writer stops to think, and keys typed during the restart are ignored."""
 ABSENCE_SECS = 30 * 60.0
 """The same for any other screen or dialog. The restart closes it as quitting would, and its text stays as a draft."""
 
 
 def is_good_moment(app: SotApp, idle_secs: float) -> bool:
     """Return whether the user has paused for long enough, and the window has finished what it was asked to do."""
-    needed_secs = PAUSE_SECS if can_restore_screen(app) else ABSENCE_SECS
-    if idle_secs < needed_secs or _has_running_job(app):
+    if idle_secs < _get_needed_pause_secs(app) or _has_running_job(app):
         return False
     drafts = app.dashboard.drafts
     unsaved = drafts.list_unsaved()
     for draft in unsaved:  # a save may have failed while the engine restarted
         drafts.sync_later(draft)
     return not unsaved
+
+
+def _get_needed_pause_secs(app: SotApp) -> float:
+    if not can_restore_screen(app):
+        return ABSENCE_SECS
+    place = record_place(app)
+    return WRITING_PAUSE_SECS if place.in_terminal or place.prompt_recipients else PAUSE_SECS
 
 
 def _has_running_job(app: SotApp) -> bool:

@@ -53,8 +53,8 @@ def check_daemon(subject: DoctorCheckInputs) -> list[DoctorFinding]:
         fact = "you are away, but no background service runs, so no request reaches your phone with buttons"
         findings.append(warn("away", fact, "sotd run"))
     if not ping_error:
-        running = daemon_lock.find_current_lock_holder(home, os.environ).version
-        findings += assess_daemon_version(sanitize_line(running), about.get_package_version())
+        engine = daemon_lock.find_current_lock_holder(home, os.environ)
+        findings += assess_engine_version(engine, about.get_package_version())
     if not os.environ.get("SOT_SELF_HOST"):
         findings += report_machine_was_renamed(
             host, machine_name.short_host_name(home.procs).lower(), machine_name.machine_name_file_path(os.environ)
@@ -165,10 +165,13 @@ def report_machine_was_renamed(kept: str, now: str, path: str) -> tuple[DoctorFi
     return (ok("host name", fact),) if kept != now else ()
 
 
-def assess_daemon_version(running: str, installed: str) -> tuple[DoctorFinding, ...]:
-    """Warn if the running daemon is not the installed version."""
-    fact = f"version {running} is still running, and {installed} is installed"
-    return (warn("upgrade", fact, versions.RESTART),) if running not in {"", installed} else ()
+def assess_engine_version(engine: daemon_lock.DaemonLockHolder, installed: str) -> tuple[DoctorFinding, ...]:
+    """Warn if the running engine is not the installed version."""
+    if engine.version in {"", installed}:
+        return ()
+    fact = f"version {sanitize_line(engine.version)} is still running, and {installed} is installed"
+    step = versions.format_reopen_advice(engine) if engine.process_kind == "dashboard" else versions.RESTART
+    return (warn("upgrade", fact, step),)
 
 
 def assess_hub_endpoint(endpoint: str, notes: Sequence[str], missing: str = "", hub: str = "") -> DoctorFinding:

@@ -137,8 +137,7 @@ def _check_account_hooks_and_skills(
             state = skills.check_skill_file_state(home, path, name)
             is_stale = state in {skills.SkillFileState.MISSING, skills.SkillFileState.OTHER}
             if is_stale and name not in plugin.INSTALLED_FILES:  # the plugin has its own check
-                step = f"sot-tui hooks install --agent {hooks.agent}"
-                findings.append(warn(what, f"{path} is missing or out of date", step))
+                findings.append(warn(what, f"{path} is missing or out of date", SETUP))
         except SotError as error:
             findings.append(warn(what, error.message, f"ls -l {quote_for_shell(path)}"))
     return findings
@@ -159,7 +158,7 @@ def _read_hook_status(home: CommHome, target: InstallTarget) -> HookInstallStatu
         program = hook_settings.get_shell_quoted_executable_path(os.environ)
         missing = hook_entries.find_missing_hook_entries(current, agent, program, notify=notify)
         total = len(hook_entries.list_hook_entries_to_install(current, agent, notify=notify))
-        differs = not missing and hook_entries.with_hooks_installed(current, agent, program, notify=notify) != current
+        differs = hook_entries.are_hooks_outdated(current, agent, program, notify=notify)
     except SotError as error:
         return status._replace(error=error.message)
     return status._replace(missing=len(missing), total=total, differs=differs)

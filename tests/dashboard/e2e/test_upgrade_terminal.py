@@ -36,6 +36,8 @@ def is_echoing(terminal):
 def test_dashboard_moves_to_a_new_build_with_its_draft_and_its_agent(machine):
     site = machine.folder / "site"
     shutil.copytree(sot_tui.__path__[0], site / "sot_tui")
+    with (site / "sot_tui/screens/upgrade/pause.py").open("a") as rule:
+        rule.write("WRITING_PAUSE_SECS = PAUSE_SECS\n")  # the test need not wait a minute in the terminal
     install(site, 1)
     terminal = Terminal(machine.folder, program="-P -m sot_tui", env=f"PYTHONPATH={shlex.quote(str(site))}")
     try:

@@ -8,7 +8,7 @@ import pytest
 from sot_tui.engine.client import CommandOutcome, SaveDraft
 from sot_tui.screens.answers import guards
 from sot_tui.screens.upgrade import restart
-from sot_tui.screens.upgrade.pause import ABSENCE_SECS, PAUSE_SECS, is_good_moment
+from sot_tui.screens.upgrade.pause import ABSENCE_SECS, PAUSE_SECS, WRITING_PAUSE_SECS, is_good_moment
 from sot_tui.screens.upgrade.place import UserPlace, record_place
 from tests.support.screens.scenes import open_scene, press
 from tests.terminals.screens.test_key_order import typed
@@ -17,8 +17,10 @@ AGENTS = {"api": "o", "web": "o", "zoo": "o"}
 RESTORED = {"list": (), "terminal": ("enter",), "prompt": ("r",), "grid": ("w",), "tile": ("w", "enter")}
 
 
-@pytest.mark.parametrize(("key", "secs"), [("j", PAUSE_SECS), ("enter", PAUSE_SECS), ("N", ABSENCE_SECS)])
-async def test_restart_waits_for_a_pause_and_much_longer_in_a_dialog(key, secs):
+@pytest.mark.parametrize(
+    ("key", "secs"), [("j", PAUSE_SECS), ("enter", WRITING_PAUSE_SECS), ("r", WRITING_PAUSE_SECS), ("N", ABSENCE_SECS)]
+)
+async def test_restart_waits_for_a_pause_and_longer_where_the_user_writes(key, secs):
     async with open_scene(AGENTS) as opened:
         await press(opened, key)
         await opened.until(lambda: is_good_moment(opened.app, secs))
@@ -41,7 +43,7 @@ async def test_restart_waits_until_a_draft_is_stored():
         await opened.until(lambda: "the disk is full" in opened.screen_text())
         assert not is_good_moment(opened.app, ABSENCE_SECS)
         del opened.engine.answers[SaveDraft]
-        await opened.until(lambda: is_good_moment(opened.app, PAUSE_SECS))
+        await opened.until(lambda: is_good_moment(opened.app, ABSENCE_SECS))
 
 
 @pytest.mark.parametrize("keys", RESTORED.values(), ids=RESTORED)

@@ -97,7 +97,7 @@ async def test_offer_comes_at_every_start_while_the_plugin_has_another_version(c
         for _ in range(2):
             desk.dashboard.setup_hints = {}
             await set_up.offer_missing_setup(desk, get_current_comm_home())
-            assert desk.dashboard.setup_hint_text == "H updates the Claude Code plugin"
+            assert desk.dashboard.setup_hint_text == "H updates your agents' hooks"
         await answer(opened, "H", "right", "enter")
         assert not desk.dashboard.setup_hints
     assert str(link) not in (claude / "skills/sot-tui/hooks/bridge.ts").read_text()

@@ -82,10 +82,17 @@ def test_each_unreadable_or_damaged_file_of_the_message_folder_is_reported(subje
     assert probes.stat_path(home, f"{home.registry_path}/x").error
 
 
+@pytest.mark.parametrize(
+    ("kind", "step"), [("daemon", "sotd restart"), ("dashboard", "close the dashboard with pid 7")]
+)
+def test_engine_of_another_version_is_reported_with_the_step_that_restarts_it(kind, step):
+    engine = daemon_checks.daemon_lock.DaemonLockHolder("7", "/c", kind, "1")
+    assert f"still running, and 2 is installed ({step}" in problems(daemon_checks.assess_engine_version(engine, "2"))
+
+
 def test_unusable_settings_file_or_variable_is_reported(subject, monkeypatch):
     os.makedirs(daemon_checks.services.build_service_file(os.environ, "sotd").path)
     assert "could not be read" in problems(daemon_checks.check_service(subject))
-    assert "still running" in problems(daemon_checks.assess_daemon_version("1", "2"))
     monkeypatch.setenv("SOT_LOCK_WAIT_SECS", "soon")
     assert "unset SOT_LOCK_WAIT_SECS" in problems(machine_checks.check_settings(subject))
     monkeypatch.setattr(project_checks.git, "read_output_or_empty", lambda *_: "/project")
