@@ -10,7 +10,7 @@ from sot_tui.pulls.values import APPROVED, CHANGE_REQUEST, CHANGES_REQUESTED, CO
 if TYPE_CHECKING:
     from sot_tui.pulls.values import PullRequest, PullRequestStatus
 
-_RELEASED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "running")
+_DOCUMENTED_JSON_KEYS = ("number", "url", "state", "branch", "head", "passed", "running")
 
 
 def _summarize_checks(pull: PullRequest) -> str:
@@ -112,7 +112,7 @@ def serialize_pull_request_status(status: PullRequestStatus) -> dict[str, object
     if pull is None:
         return None
     return {
-        **{key: getattr(pull, key) for key in _RELEASED_JSON_KEYS},
+        **{key: getattr(pull, key) for key in _DOCUMENTED_JSON_KEYS},
         "failed": list(pull.failed),
         "at": format_timestamp(status.fetched_at),
         "review": pull.review or None,

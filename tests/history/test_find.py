@@ -323,7 +323,7 @@ def test_search_leaves_no_byte_of_a_deleted_conversation_in_the_index(home, monk
 
 
 @pytest.mark.guard
-def test_remains_of_rows_that_an_earlier_release_dropped_are_scrubbed(home):
+def test_remains_of_rows_are_scrubbed_after_an_interrupted_scrub(home):
     index_a_secret(home).unlink()
     with closing(sqlite3.connect(index.index_path(os.environ))) as db:
         db.executescript(
