@@ -89,6 +89,7 @@ def test_send_killed_while_waiting_leaves_nothing_behind(joined: CliSandbox, hub
 def test_verb_that_asks_a_local_socket_loads_no_heavy_modules(
     joined: CliSandbox, hub: ScriptedDaemon, words: list[str]
 ) -> None:
+    joined.run("context")  # the first command in a new home loads the migrations
     code = "import sys; sys.path.insert(0, sys.argv.pop(1)); from sot_tui.cli import main; sys.exit(main())"
     ran = subprocess.run(
         [sys.executable, "-I", "-X", "importtime", "-c", code, str(Path(__file__).parents[3]), *words],
