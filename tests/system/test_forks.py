@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from sot_tui.base import processes
+from sot_tui.base import about, processes
 from tests.support.forking.server import MAIN_MODULES
 from tests.support.machine import machine
 from tests.support.polling import DEADLINE_SECS, until
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 def test_worker_starts_in_a_new_python_and_reports_a_task_that_it_cannot_read(module):
     ours, theirs = socket.socketpair()
     with ours, theirs:
-        ours.sendall(b"{}\n")
+        ours.sendall(json.dumps({"build": about.get_package_version()}).encode() + b"\n")
         subprocess.run([sys.executable, "-E", "-P", "-m", module], stdin=theirs, check=True, timeout=DEADLINE_SECS)
         assert "error" in json.loads(ours.recv(4096, socket.MSG_DONTWAIT))
 

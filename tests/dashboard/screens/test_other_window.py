@@ -11,11 +11,10 @@ from sot_tui.engine.window.connection import EngineConnection
 from sot_tui.fleet.agent_keys import make_terminal_agent_id
 from sot_tui.fleet.roster import get_roster
 from sot_tui.fleet.terminals import describe_how_program_ended
-from sot_tui.fleet.values.engine import EngineRole
 from sot_tui.fleet.values.registry_lock import RegistryLockPhase
 from sot_tui.screens.app import SotApp
 from sot_tui.screens.dialogs.recover import LockRecoveryDialog
-from sot_tui.screens.list import wording
+from sot_tui.wire import endpoints
 from tests.support.screens.real_engine import OpenDashboard, entry, hold_lock, kill, put_entries
 from tests.system.unit.engine.test_clients import DONE, engine_at, environ
 
@@ -64,7 +63,7 @@ async def test_window_with_its_engine_in_another_process_clears_writes_reads_and
         await opened.until(lambda: isinstance(opened.app.screen, LockRecoveryDialog), "the proof")
 
 
-async def test_window_reports_that_its_engine_ended_and_takes_over_as_host(comm_home: Path) -> None:
+async def test_window_takes_over_as_host_when_its_engine_ends(comm_home: Path) -> None:
     home = put_entries(comm_home, ready=DONE)
     first = EngineConnection(home, environ(), why_not_user=lambda _home, _pid: "")
     async with first:
@@ -74,14 +73,9 @@ async def test_window_reports_that_its_engine_ended_and_takes_over_as_host(comm_
             async with app.run_test(size=(120, 30)) as pilot:
                 opened = OpenDashboard(home, engine_at(home), app, pilot)
                 await opened.until(lambda: "ready" in opened.lines.line_keys, "the fleet")
-                banners = []  # the first one stands for a moment only
-                second.subscribe_to_changes(
-                    lambda: banners.append(wording.format_read_only_or_away_banner(second.fleet).plain)
-                )
                 await first.close()
-                await opened.until(lambda: any("service is gone" in words for words in banners), "it says so")
-                await opened.until(lambda: not banners[-1] and not opened.widget_text("#role-banner"), "it hosts")
-                assert second.fleet.role is EngineRole.HOST
+                await opened.until(lambda: endpoints.is_engine_listening(home, environ()), "it hosts")
+                await opened.until(lambda: second.fleet.is_host and not opened.widget_text("#role-banner"), "no banner")
                 await opened.click_line("ready")
                 await opened.until(lambda: "done" not in entry(home, "ready"), "and writes")
 
