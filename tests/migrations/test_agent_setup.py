@@ -83,12 +83,12 @@ def test_entry_of_the_first_release_gets_todays_name_and_a_full_path(box):
     box.run("list")
     ((entry, program, _),) = hook_entries.find_installed_entries(json.loads(path.read_text()), "claude")
     assert entry.words == "stop-gently"
-    assert os.path.isabs(program)
+    assert os.path.isabs(shlex.split(program)[0])
 
 
 @pytest.mark.parametrize(("agent", "name"), [("codex", ".codex/hooks.json"), ("claude", ".claude/settings.json")])
 def test_hooks_are_left_to_the_user_if_an_agent_would_ask_for_trust_or_run_them_twice(box, agent, name):
-    path = write_hooks(box, name, hook_entries.with_hooks_installed({}, agent, COMMAND))
+    path = write_hooks(box, name, hook_entries.with_hooks_installed({}, agent, shlex.quote(COMMAND)))
     released = path.read_text()
     terminal = Path(paths.row_folder(box.env, "ws-api"))
     terminal.mkdir(parents=True)
