@@ -87,4 +87,5 @@ def test_box_takes_a_condition_and_the_queue_shows_and_releases_it(start_session
     terminal.press("q")
     until(lambda: "Queue of" not in terminal.text())
     terminal.press("C-x")
-    terminal.wait_for_text("was not stopped")
+    session.send(type="result", id=session.receive()["id"], result="failed")
+    terminal.wait_for_text("was not stopped: Claude Code refused")

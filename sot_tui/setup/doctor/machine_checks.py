@@ -17,7 +17,6 @@ from sot_tui.fleet import former_names, from_registry, snoozes
 from sot_tui.keys.settings import load_keymap
 from sot_tui.setup import libraries, missing_steps, probes, scripts
 from sot_tui.setup.doctor.finding import (
-    SETUP,
     DoctorCheckInputs,
     DoctorFinding,
     FindingLevel,
@@ -235,7 +234,7 @@ def assess_installed_scripts(status: ScriptsInspectionResult) -> DoctorFinding:
         case ScriptsInstallState.OTHER_VERSION if not status.names:
             return ok(what, f"all {len(SCRIPTS)} in {status.folder} are up to date")
         case ScriptsInstallState.OTHER_VERSION:
-            return warn(what, f"those in {status.folder} are from another release: {version_note}", SETUP)
+            return warn(what, f"those in {status.folder} are from another release: {version_note}", install)
         case ScriptsInstallState.FOREIGN:
             fact = f"{status.folder} has another program's scripts ({listed}); {version_note}; --force replaces them"
             return warn(what, fact, f"{install} --force")

@@ -594,7 +594,7 @@ def test_snooze_file_is_reported_only_if_it_is_unreadable() -> None:
             ScriptsInspectionResult(ScriptsInstallState.OTHER_VERSION, "/c/bin", "1.0", ("a",)),
             WARN,
             "those in /c/bin are from another release: VERSION says '1.0'",
-            "sot-tui setup",
+            "sot-tui install",
         ),
         (
             ScriptsInspectionResult(ScriptsInstallState.FOREIGN, "/c/bin", "", ("a",)),
